@@ -181,7 +181,7 @@ export class Counters {
   deliveries_dropped_expired_total = 0
   /** The subscriber has responded with an error code in PUBACK or PUBREC. */
   deliveries_dropped_rejected_total = 0
-  /** Dropped because the client may no longer read the topic. */
+  /** Not queued, because they were published while the access rules denied them to a subscriber. */
   deliveries_dropped_denied_total = 0
   /** Not delivered because the subscription matches more topics than Mosquitto's acl_file allows the client to read. */
   deliveries_filtered_total = 0

@@ -146,7 +146,7 @@ export const goodNews: NoAlert = { because: "It reports the end of a problem." }
 
 export const operatorForbids: NoAlert = {
   because: "An access rule, a ban or a plugin of the operator forbids it on purpose.",
-  counters: ["deliveries_dropped_denied_total", "deliveries_filtered_total", "wills_denied_total"]
+  counters: ["deliveries_filtered_total", "wills_denied_total"]
 }
 
 export const nothingIsLost: NoAlert = {

@@ -9,6 +9,7 @@ import { checkConnect } from "../../src/broker/connection/connect/checks.ts"
 import { ConnectAttempt } from "../../src/broker/connection/connect/ConnectAttempt.ts"
 import type { Connect } from "../../src/mqtt/Packet.ts"
 import { login, withUsers } from "../metrics/ledger/quotaSettings.ts"
+import { allowedFilters } from "../support/allowedFilters.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 import { connectBytes, publishBytes } from "../support/packets.ts"
 import { type ConnectOptions, TestClient, type Version } from "../support/TestClient.ts"
@@ -161,7 +162,7 @@ describe("somebody else's client id", () => {
     await thief.expectNothing()
     await boss.publish("secret/b", "2", { qos: 1 })
     await thief.expectNothing()
-    assert.deepStrictEqual(broker.session("pump").subscriptions?.topicFilters(), [])
+    assert.deepStrictEqual(allowedFilters(broker.session("pump")), [])
   })
 
   it('with authentication.takeover = "same_user" gives nothing at all: the owner stays connected', async () => {

@@ -5,6 +5,7 @@ import * as os from "node:os"
 import * as path from "node:path"
 import { defaultSettings } from "../../src/app/settings/catalog.ts"
 import type { Settings } from "../../src/config/Settings.ts"
+import { allowedFilters } from "../support/allowedFilters.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 
 const rules = `{allow, {user, "admin"}, pubsub, ["#"]}.
@@ -170,7 +171,7 @@ describe("access rules", () => {
       await publisher.publish("secret/x", "hidden")
       await publisher.publish("open/x", "shown")
       await thief.receive("publish", { topic: "open/x" })
-      expect(broker.session(clientId).subscriptions?.topicFilters()).toEqual(["open/x"])
+      expect(allowedFilters(broker.session(clientId))).toEqual(["open/x"])
       await thief.disconnect()
       const back = await broker.connect(version, { ...admin, clientId, clean: false, ...kept })
       await back.expectNothing()

@@ -4,6 +4,7 @@ import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
 import { defaultListener } from "../../src/config/Settings.ts"
+import { allowedFilters } from "../support/allowedFilters.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 import { type ConnectOptions, TestClient, type Version } from "../support/TestClient.ts"
 
@@ -81,7 +82,7 @@ describe("access rules behind a mount point", () => {
     assert.match(lines[0] ?? "", /^subscription denied .*acl\.config:2"/)
   })
 
-  it("a session resumed behind another mount point keeps nothing of the former one", async () => {
+  it("a session resumed behind another mount point delivers nothing of the former one", async () => {
     const kept = { clientId: "moves", clean: false, properties: { sessionExpiryInterval: 60 } }
     const own = await client("own", 5, kept)
     await own.subscribe("a/#")
@@ -95,6 +96,6 @@ describe("access rules behind a mount point", () => {
     await again.disconnect()
     const other = await client("other", 5, kept)
     assert.isTrue(other.connack.sessionPresent)
-    assert.deepStrictEqual(broker.session("moves").subscriptions?.topicFilters(), [])
+    assert.deepStrictEqual(allowedFilters(broker.session("moves")), [])
   })
 })

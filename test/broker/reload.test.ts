@@ -12,6 +12,7 @@ import { makeUser } from "../../src/access/users/makeUser.ts"
 import { recheckClients } from "../../src/app/access/recheckClients.ts"
 import type { Settings } from "../../src/config/Settings.ts"
 import { InputError } from "../../src/base/std/InputError.ts"
+import { allowedFilters } from "../support/allowedFilters.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import { heldAck } from "../support/heldAck.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
@@ -47,14 +48,14 @@ const reload = (broker: InnerBroker, rules: string, change: Change = (same) => s
 const all = "{allow, all}.\n"
 const noSecrets = `{deny, all, subscribe, ["secret/#"]}.\n${all}`
 const kept = (clientId: string) => ({ clientId, clean: false, properties: { sessionExpiryInterval: 60 } })
-const filters = (broker: InnerBroker, clientId: string) => broker.session(clientId).subscriptions?.topicFilters()
+const filters = (broker: InnerBroker, clientId: string) => allowedFilters(broker.session(clientId))
 
 /** It is there, and so is what was sent to it before. */
 const settle = (...clients: ReadonlyArray<TestClient>) => Promise.all(clients.map((client) => client.ping()))
 
 describe("a reload of the rules", () => {
   it.each([4, 5] as const)(
-    "MQTT level %i: takes the subscriptions that are denied now, shared ones too, and leaves the others and the connection",
+    "MQTT level %i: withholds the subscriptions that are denied now, shared ones too, and leaves the others and the connection",
     async (version) => {
       const broker = await start(all)
       const client = await broker.connect(version, { clientId: "c" })
@@ -72,7 +73,7 @@ describe("a reload of the rules", () => {
         await one.receive("publish", { topic: "open/a", payload: "shown" })
         await one.expectNothing()
       }
-      const lines = broker.lines.filter((line) => line.startsWith("subscription removed: denied now"))
+      const lines = broker.lines.filter((line) => line.startsWith("subscription withheld: denied now"))
       assert.lengthOf(lines, 3)
       assert.include(lines[0], `"by":"${file}:1","why":"the rules have changed"`)
     }
@@ -95,7 +96,7 @@ describe("a reload of the rules", () => {
     assert.deepStrictEqual(filters(broker, "c"), [])
   })
 
-  it("a rule that the node keeps takes what it denies as soon as it is there, without a reload", async () => {
+  it("a rule that the node keeps withholds what it denies as soon as it is there, without a reload", async () => {
     const broker = await start(all, (settings) => ({
       ...settings,
       authorization: {
@@ -152,7 +153,7 @@ describe("a reload of the rules", () => {
     await client.receive("publish", { topic: "open/a" })
     client.send({ cmd: "puback", messageId: 2 })
     await client.expectNothing()
-    assert.strictEqual(broker.broker.counters.deliveries_dropped_denied_total, 2)
+    assert.strictEqual(broker.session("c").outgoing.withheldCount, 2)
   })
 })
 
@@ -181,7 +182,7 @@ describe("a session that is resumed", () => {
     await thief.receive("publish", { topic: "open/a" })
     await thief.receive("publish", { topic: "open/b" })
     await thief.expectNothing()
-    assert.strictEqual(broker.broker.counters.deliveries_dropped_denied_total, 3)
+    assert.strictEqual(broker.session("s").outgoing.withheldCount, 3)
     assert.deepStrictEqual(filters(broker, "s"), ["open/#"])
   })
 
@@ -217,7 +218,7 @@ describe("a session that is resumed", () => {
     const thief = await broker.durable(5, "s", { username: "thief" })
     await thief.receive("publish", { topic: "open/a" })
     await thief.expectNothing()
-    assert.strictEqual(broker.broker.counters.deliveries_dropped_denied_total, 1)
+    assert.strictEqual(broker.broker.sessions.get("s")?.outgoing.withheldCount, 1)
   })
 })
 

@@ -53,12 +53,12 @@ interface Kept {
 export class AskedRules {
   /** This class has its own cache, with an expiry and a size limit. So Permissions must not cache its results. */
   readonly conditional = true
-  /** True once the service has failed to give a result. */
+  /** True if the service has not responded to the last question. */
   hasFailed = false
   private readonly source: AskedSource
   private readonly subject: Subject
   private readonly kept = new Map<string, Kept>()
-  private readonly taken = new Map<string, Decision | undefined>()
+  private readonly taken = new Map<string, FetchedDecision>()
   private readonly wanted = new Map<string, RuleQuestion>()
 
   constructor(source: AskedSource, subject: Subject) {
@@ -95,19 +95,24 @@ export class AskedRules {
   private decide(action: Action, topic: string, qos: number, retain: boolean): Decision | undefined {
     const key = keyOf(action, topic, qos, retain)
     const kept = this.kept.get(key)
+    this.hasFailed = false
     if (kept !== undefined && kept.until > this.source.now()) return kept.decision
-    if (this.taken.has(key)) return this.taken.get(key)
+    const taken = this.taken.get(key)
+    if (taken !== undefined) {
+      this.hasFailed = taken.hasFailed === true
+      return taken.decision
+    }
     const question = { action, topic, qos, retain }
     const result = this.source.decideNow === undefined ? awaited : this.source.decideNow(this.subject, question)
     if (result === awaited) this.wanted.set(key, question)
     return result
   }
 
-  private keep({ action, qos, retain, topic }: RuleQuestion, { decision, hasFailed, keeps }: FetchedDecision): void {
-    if (hasFailed) this.hasFailed = true
+  private keep({ action, qos, retain, topic }: RuleQuestion, result: FetchedDecision): void {
+    const { decision, keeps } = result
     const { cacheMillis, cacheSize } = this.source
     const key = keyOf(action, topic, qos, retain)
-    this.taken.set(key, decision)
+    this.taken.set(key, result)
     if (!keeps || cacheMillis === 0 || cacheSize === 0) return
     this.kept.delete(key)
     this.kept.set(key, { decision, until: this.source.now() + cacheMillis })

@@ -3,7 +3,7 @@
 import type { AuthorizationSettings } from "../../config/Settings.ts"
 import { type RoleRules, RoleSource } from "../dynamicSecurity/RoleRules.ts"
 import type { Fence } from "../tenants/fence.ts"
-import { AskedRules, type AskedSource } from "./AskedRules.ts"
+import { AskedRules, type AskedSource, awaited } from "./AskedRules.ts"
 import { type BindingRule, noBindingRules } from "./BindingRules.ts"
 import { type FetchedRules, FetchedSource } from "./FetchedRules.ts"
 import type { Decision, RuleFile, Subject } from "./Rule.ts"
@@ -19,7 +19,27 @@ export const ownRules = { file: "jwt", isOwn: true } as const
 /** A source is a set of rules, a service that decides, or a database from which rules are fetched. */
 export type RuleSourceInForce = RuleFile | RuleSet | RoleSource | AskedSource | FetchedSource | typeof ownRules
 /** The rules for one client. */
-export type RulesInForce = ClientRules | RoleRules | AskedRules | FetchedRules
+export type RulesInForce = ClientRules | RoleRules | AskedRules | FetchedRules | Unasked
+
+/** Stands for a source that is not asked, and gives the same result to each question. */
+export class Unasked {
+  readonly conditional = false
+  readonly file: string
+  private readonly result: Decision | undefined
+
+  constructor(file: string, result: Decision | undefined) {
+    this.file = file
+    this.result = result
+  }
+
+  publish(): Decision | undefined {
+    return this.result
+  }
+
+  subscribe(): Decision | undefined {
+    return this.result
+  }
+}
 
 export class Authorization {
   private static last = 0
@@ -50,7 +70,7 @@ export class Authorization {
   }
 
   get whenRevoked(): AuthorizationSettings["whenRevoked"] {
-    return this.options.whenRevoked ?? "unsubscribe"
+    return this.options.whenRevoked ?? "withhold"
   }
 
   /** Returns a copy in which these rules replace those of the same name. Without such a source, nothing changes. */
@@ -77,12 +97,32 @@ export class Authorization {
   }
 
   rulesFor(subject: Subject): ReadonlyArray<RulesInForce> {
+    return this.inOrder(subject, (set) => "for" in set ? set.for(subject) : new AskedRules(set, subject))
+  }
+
+  /**
+   * The rules that are in memory. Each other source gives `awaited`. With `hasOnlyNames`, so does a source that needs
+   * more of the client than its client id and its user name.
+   */
+  knownRulesFor(subject: Subject, hasOnlyNames: boolean): ReadonlyArray<RulesInForce> {
+    return this.inOrder(subject, (set) => {
+      if (set instanceof FetchedSource) {
+        const last = set.last(subject)
+        return last === undefined || "allowed" in last ? new Unasked(set.file, last) : last
+      }
+      const isKnown = "for" in set && !(hasOnlyNames && set instanceof RuleSet && set.needsConnection)
+      return isKnown ? set.for(subject) : new Unasked(set.file, awaited)
+    })
+  }
+
+  private inOrder(
+    subject: Subject,
+    rulesOf: (set: RuleSet | RoleSource | AskedSource | FetchedSource) => RulesInForce
+  ): ReadonlyArray<RulesInForce> {
     const own = subject.rules === undefined ? undefined : new RuleSet(subject.rules).for(subject)
     const rules: Array<RulesInForce> = own === undefined || this.sets.includes(ownRules) ? [] : [own]
     for (const set of this.sets) {
-      if (set instanceof RuleSet || set instanceof RoleSource || set instanceof FetchedSource) {
-        rules.push(set.for(subject))
-      } else if (!("isOwn" in set)) rules.push(new AskedRules(set, subject))
+      if (!("isOwn" in set)) rules.push(rulesOf(set))
       else if (own !== undefined) rules.push(own)
     }
     return rules

@@ -74,6 +74,12 @@ export class FetchedSource {
     return new FetchedRules(this, subject)
   }
 
+  /** Returns what the last fetch has given, or `awaited`. It begins no fetch. */
+  last(subject: Subject): Known["result"] {
+    const found = this.options.known.get(subject)
+    return found?.by === this ? found.result : awaited
+  }
+
   /** Returns undefined if the rules have to be fetched. */
   current(subject: Subject): Known | undefined {
     const { known, parts } = this.options
@@ -162,7 +168,7 @@ export class FetchedRules {
   private readonly source: FetchedSource
   private readonly subject: Subject
   wanting = false
-  /** True once `acl_on_failure` has decided in place of the rules. */
+  /** True if `acl_on_failure` has decided about the last question in place of the rules. */
   hasFailed = false
 
   constructor(source: FetchedSource, subject: Subject) {
@@ -195,7 +201,7 @@ export class FetchedRules {
   private known(): Known | undefined {
     const known = this.source.current(this.subject)
     if (known === undefined) this.wanting = true
-    else if (!hasRules(known)) this.hasFailed = true
+    this.hasFailed = known !== undefined && !hasRules(known)
     return known
   }
 }

@@ -4,7 +4,8 @@
 import { hasWildcard, parseSharedFilter } from "../../mqtt/Topic.ts"
 import { RoleRules } from "../dynamicSecurity/RoleRules.ts"
 import { crossesFence, type Fence, fenced, isBehindFence } from "../tenants/fence.ts"
-import { type Authorization, type InForce, type RulesInForce, superuser } from "./Authorization.ts"
+import { awaited } from "./AskedRules.ts"
+import { type Authorization, type InForce, type RulesInForce, superuser, Unasked } from "./Authorization.ts"
 import { bindingDenial, noBindingRules, subscriptionDenial } from "./BindingRules.ts"
 import type { Decision, Subject } from "./Rule.ts"
 
@@ -59,55 +60,69 @@ export class Permissions {
 
   /**
    * Takes the filter as the client wrote it. `$share/<group>/…`, `$queue/…` and `$local/…` are checked by the filter
-   * that they contain. Invalid filters are refused elsewhere.
+   * that they contain. Invalid filters are refused elsewhere. `denyCovers` overrides `authorization.deny_covers`.
    */
-  subscribe(topicFilter: string, qos: number): Decision {
+  subscribe(topicFilter: string, qos: number, denyCovers = this.inForce.authorization.denyCovers): Decision {
     const { authorization } = this.inForce
     if (this.authorization !== authorization) this.renew(authorization)
-    if (this.fence === undefined) return this.decideFilter(authorization, topicFilter, qos)
+    if (this.fence === undefined) return this.decideFilter(topicFilter, qos, denyCovers)
     const filter = parseSharedFilter(topicFilter)?.filter ?? topicFilter
-    if (!crossesFence(this.fence, filter)) return this.decideFilter(authorization, topicFilter, qos)
+    if (!crossesFence(this.fence, filter)) return this.decideFilter(topicFilter, qos, denyCovers)
     // As a member of a shared group, it would take messages from the others.
     if (isBehindFence(this.fence, filter) || filter !== topicFilter || !authorization.checksMessages) {
       return this.fence.denial
     }
-    const decision = this.decideFilter(authorization, topicFilter, qos)
+    const decision = this.decideFilter(topicFilter, qos, denyCovers)
     if (!decision.allowed) return decision
     this.checksMessages = true
     return { ...decision, filtered: true }
   }
 
-  private decideFilter(authorization: Authorization, topicFilter: string, qos: number): Decision {
+  private decideFilter(topicFilter: string, qos: number, denyCovers: boolean, grant?: Decision): Decision {
+    const { authorization } = this.inForce
     const denial = this.binding.length === 0 ? undefined : subscriptionDenial(this.binding, topicFilter)
     if (denial !== undefined) return denial
     if (this.subject.superuser) return superuser
     const filter = parseSharedFilter(topicFilter)?.filter ?? topicFilter
+    let hasFailed = false
     for (const rules of this.rules) {
+      if (grant !== undefined && rules instanceof Unasked) {
+        if (rules.file === grant.by || grant.sourceFailed === true) return grant
+        continue
+      }
       const decision = rules instanceof RoleRules
         ? rules.subscribe(topicFilter, filter, authorization.checksMessages)
-        : rules.subscribe(filter, qos, authorization.denyCovers)
-      if (decision === undefined) continue
+        : rules.subscribe(filter, qos, denyCovers)
+      if (decision === undefined) {
+        hasFailed ||= "hasFailed" in rules && rules.hasFailed
+        continue
+      }
       if (decision.filtered === true) this.checksMessages = true
-      if (decision.allowed) return decision
+      if (decision.allowed) return inPlaceOf(hasFailed, decision)
       const wider = "wider" in rules && authorization.checksMessages && hasWildcard(filter) ? rules.wider : undefined
-      if (wider === undefined) return decision
-      this.checksMessages = true
-      return wider
+      if (wider !== undefined) this.checksMessages = true
+      return inPlaceOf(hasFailed, wider ?? decision)
     }
-    return authorization.noMatch
+    return inPlaceOf(hasFailed, authorization.noMatch)
   }
 
   /**
    * Says whether a subscription to this filter may deliver a message with this topic. A result that has to be fetched
-   * first counts as a refusal.
+   * first counts as a refusal. `grant` has allowed a filter that matches the topic. It stands for the results of the
+   * sources that are not asked.
    */
-  delivers(topicFilter: string, topic: string, qos: number): boolean {
+  delivers(topicFilter: string, topic: string, qos: number, grant?: Decision): boolean {
     const { authorization } = this.inForce
     if (this.authorization !== authorization) this.renew(authorization)
-    if (this.fence !== undefined && isBehindFence(this.fence, topic)) return false
-    const { allowed, file, filtered } = this.decideFilter(authorization, topicFilter, qos)
+    if (this.isFenced(topic)) return false
+    const { allowed, file, filtered } = this.decideFilter(topicFilter, qos, authorization.denyCovers, grant)
     if (filtered !== true) return allowed
     return this.rules.some((rules) => rules instanceof RoleRules && rules.file === file && rules.receivesAll(topic))
+  }
+
+  /** As of the last question. */
+  isFenced(topic: string): boolean {
+    return this.fence !== undefined && isBehindFence(this.fence, topic)
   }
 
   /**
@@ -138,11 +153,6 @@ export class Permissions {
     return this.rules.some((rules) => "wanting" in rules && rules.wanting)
   }
 
-  /** True if a source has failed, so a later source may have decided in its place. */
-  get hasFailed(): boolean {
-    return this.rules.some((rules) => "hasFailed" in rules && rules.hasFailed)
-  }
-
   /** Called when the fetched results have been used. From now on, only cached results are used. */
   settle(): void {
     for (const rules of this.rules) if ("settle" in rules) rules.settle()
@@ -158,11 +168,13 @@ export class Permissions {
     const denial = this.binding.length === 0 ? undefined : bindingDenial(this.binding, "publish", topic)
     if (denial !== undefined) return denial
     if (this.subject.superuser) return superuser
+    let hasFailed = false
     for (const rules of this.rules) {
       const decision = rules.publish(topic, qos, retain)
-      if (decision !== undefined) return decision
+      if (decision !== undefined) return inPlaceOf(hasFailed, decision)
+      hasFailed ||= "hasFailed" in rules && rules.hasFailed
     }
-    return authorization.noMatch
+    return inPlaceOf(hasFailed, authorization.noMatch)
   }
 
   private remember(topic: string, decision: Decision): void {
@@ -175,7 +187,7 @@ export class Permissions {
   /** Called when the rules or the token have changed, and before the first question. */
   private renew(authorization: Authorization): void {
     this.authorization = authorization
-    this.rules = this.subject.superuser ? noRules : authorization.rulesFor(this.subject)
+    this.rules = this.subject.superuser ? noRules : this.rulesOf(authorization)
     this.binding = authorization.bindingRulesFor(this.subject.tenant)
     this.conditional = this.rules.some(({ conditional }) => conditional)
     const { fence } = this.inForce
@@ -184,5 +196,27 @@ export class Permissions {
     this.cache = undefined
     this.lastDecision = undefined
     this.checksMessages = false
+  }
+
+  protected rulesOf(authorization: Authorization): ReadonlyArray<RulesInForce> {
+    return authorization.rulesFor(this.subject)
+  }
+}
+
+/** With `hasFailed`, an earlier source has not responded, and `acl_on_failure` is "ignore". */
+const inPlaceOf = (hasFailed: boolean, decision: Decision): Decision =>
+  hasFailed && decision !== awaited ? { ...decision, sourceFailed: true } : decision
+
+/** Decides by the rules that are in memory, and never asks a service or a database. See `knownRulesFor`. */
+export class KnownPermissions extends Permissions {
+  private readonly hasOnlyNames: boolean
+
+  constructor(inForce: InForce, subject: Subject, hasOnlyNames = false) {
+    super(inForce, subject, 0)
+    this.hasOnlyNames = hasOnlyNames
+  }
+
+  protected override rulesOf(authorization: Authorization): ReadonlyArray<RulesInForce> {
+    return authorization.knownRulesFor(this.subject, this.hasOnlyNames)
   }
 }

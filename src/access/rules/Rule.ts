@@ -148,9 +148,12 @@ export interface Decision {
   /** "acl.config:3", "authorization.no_match" or "superuser". */
   readonly by: string
   /**
-   * True if the action was denied only because a service or database did not respond. Existing subscriptions then stay.
+   * True if a service or database did not respond, so that `acl_on_failure` or a later source has decided in its place.
+   * Such a decision holds for one request, and changes nothing about existing subscriptions.
    */
   readonly sourceFailed?: true
+  /** True if the access rule denies a filter as a text, with `eq`. It says nothing about the topics of that filter. */
+  readonly isLiteral?: true
   /** True for a SUBSCRIBE that may match messages that the client may not read, so each message is checked. */
   readonly filtered?: true
 }

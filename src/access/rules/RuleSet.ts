@@ -4,6 +4,7 @@
 // or %c only if it is one level without a wildcard. Such a name never grants access to a topic that begins with "$".
 import { atOnce, type Steps } from "../../base/otp/inSlices.ts"
 import { tenantNameOf } from "../../config/tenantNames.ts"
+import { hasWildcard } from "../../mqtt/Topic.ts"
 import { addressBytes } from "./AddressRange.ts"
 import { BindingRules } from "./BindingRules.ts"
 import { ClientMatcher } from "./ClientMatcher.ts"
@@ -31,6 +32,8 @@ const listedAtMost = 16
 export class RuleSet {
   readonly file: string
   readonly binding = new BindingRules()
+  /** True once a rule has asked for more of a client than its names, such as its address or a claim. */
+  needsConnection = false
   private readonly isMosquitto: boolean
   private common: RuleTable = new TopicList()
   private readonly named = new NamedTables()
@@ -96,13 +99,22 @@ export class RuleSet {
     const topics = topicsOf(rule)
     const decision = { allowed: effect === "allow", file: this.file, line, by: `${this.file}:${line}` }
     if (rule.isBinding) return this.binding.put(rule, rank, decision)
+    this.needsConnection ||= needsConnection(who) || topics.some((topic) => topic?.levels !== undefined)
     const packets = packetsOf(rule)
     const names = tableNamesOf(who)
     const rest = isSaidByKey(who) ? undefined : who
     for (const [index, topic] of topics.entries()) {
       const order = rank + index / topics.length
       if (topic?.placeholders === "anywhere" && order < this.patternsAt) this.patternsAt = order
-      const entry = { decision, topic, isPersonal: topic !== undefined && isPersonal(topic), who: rest, packets, order }
+      const isLiteral = effect === "deny" && topic?.exact === true && hasWildcard(topic.filter)
+      const entry = {
+        decision: isLiteral ? { ...decision, isLiteral } : decision,
+        topic,
+        isPersonal: topic !== undefined && isPersonal(topic),
+        who: rest,
+        packets,
+        order
+      }
       if (names === undefined) this.common = withEntry(this.common, entry)
       for (const name of names ?? []) this.named.set(name, withEntry(this.named.get(name) ?? new TopicList(), entry))
     }
@@ -154,6 +166,11 @@ const isSaidByKey = (who: Who): boolean => {
       return true
   }
 }
+
+const needsConnection = (who: Who): boolean =>
+  who._tag === "And" || who._tag === "Or"
+    ? (who._tag === "And" ? who.all : who.any).some(needsConnection)
+    : ["Address", "Listener", "CertificateName", "Claim"].includes(who._tag)
 
 const hasWildcardName = ({ clientId, userName }: Subject): boolean =>
   /[+#]/.test(clientId) || /[+#]/.test(userName ?? "")

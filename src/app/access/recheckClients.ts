@@ -192,8 +192,21 @@ export const recheckClients = Effect.fn("recheckClients")(function* (
       yield* Effect.sleep(0)
     }
   }
+  if (extent === "all") yield* recheckOtherSessions(broker)
   const hasLists = broker.listeners.open.some(({ trust }) => trust?.hasLists)
   if (leaks.hasAny || hasLists || hasLostWills) yield* stopStolen(broker)
+})
+
+/** The sessions that no listener knows: those of absent clients, of bridges and of message rules. */
+const recheckOtherSessions = Effect.fnUntraced(function* ({ sessions }: CheckedBroker) {
+  // The iterator also returns sessions that begin meanwhile, so it might never end.
+  let left = sessions.size
+  for (const session of sessions.all()) {
+    if (left-- === 0) break
+    if (left % atATime === 0) yield* Effect.sleep(0)
+    if ((session.connected && session.isOfClient) || session.subscriptions === null) continue
+    session.command({ _tag: "Step", run: () => applyChangedRules(session, "the rules have changed") })
+  }
 })
 
 /** If the files are invalid, the change fails and the listener keeps its trust. */

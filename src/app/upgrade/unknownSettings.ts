@@ -8,6 +8,7 @@ import { formerSettings } from "./formerSettings.ts"
 /** The values that old settings have gained. */
 const newValues: Readonly<Record<string, ReadonlyArray<unknown>>> = {
   "auth_http.response_format": ["status", "go_auth"],
+  "authorization.when_revoked": ["withhold"],
   "sinks.max_files": [0]
 }
 

@@ -50,8 +50,9 @@ export const ownSubscription = (filter: string, options: Partial<Subscription> =
 })
 
 /** The filter that access rules and plugins check. */
-export const aclFilter = ({ filter, stream, topicFilter }: Subscription): string =>
-  stream === undefined ? topicFilter : filter
+export const aclFilter = (
+  { filter, stream, topicFilter }: Pick<Subscription, "filter" | "stream" | "topicFilter">
+): string => stream === undefined ? topicFilter : filter
 
 /** Bridges subscribe with No Local and Retain As Published, and hardly any other client does. */
 export const isForBridge = (

@@ -115,6 +115,8 @@ export type SessionCommand =
     readonly sessionPresent: boolean
     /** True if this Attach runs again after waiting for the access rules, and its first run disconnected a client. */
     readonly takenOver?: boolean
+    /** Gives the session back to its former user, if the connection does not get it. */
+    readonly undo?: (() => void) | undefined
     /** The store has to commit this batch before CONNACK. 0: CONNACK does not wait. */
     readonly batch: number
   }

@@ -71,6 +71,11 @@ export class Inbox {
     return this.messages.slice(0, this.messageCount)
   }
 
+  /** The sequences that the waiting messages have in the store. */
+  get sequences(): ReadonlyArray<number> {
+    return this.records.slice(0, this.messageCount).flatMap((record) => record?.sequence ?? [])
+  }
+
   /** The waiting messages without those of shared groups. */
   get unsharedMessages(): ReadonlyArray<Message> {
     return this.waitingMessages.flatMap((message, at) => this.routes[at]?.group === undefined ? message ?? [] : [])

@@ -17,8 +17,8 @@ import type { RetainedReading } from "../retain/RetainedTree.ts"
 import { withoutHidden } from "../router/hiddenTopics.ts"
 import type { MissCause, Route } from "../router/Route.ts"
 import { isForBridge } from "../router/Subscription.ts"
-import type { CheckedSession } from "./access/applyRules.ts"
-import type { ClientIdentity } from "./access/ReadAuthorizer.ts"
+import { type CheckedSession, followRules } from "./access/applyRules.ts"
+import type { ClientIdentity } from "./access/denials.ts"
 import { AwaitingPubrel } from "./AwaitingPubrel.ts"
 import { chargeConnection, type Charged, setStored, usageOf } from "./charges.ts"
 import {
@@ -331,6 +331,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
 
   private takeMessages(most = Infinity): void {
     if (this.inbox.messageCount === 0 || most === 0 || this.movedMessages?.holdsInbox === true) return
+    if (this.checkedUnder !== this.services.rules.authorization.serial) followRules(this)
     this.inbox.deliverTo(this.outgoing, most)
     const { crowded } = this.services.router
     if (this.inbox.messageCount > 0) this.wake()

@@ -15,7 +15,15 @@ import type { StoredSession } from "../../store/Engine.ts"
 import { whenCommitted } from "../../store/whenCommitted.ts"
 import type { Subscriber } from "../router/Route.ts"
 import type { Subscription } from "../router/Subscription.ts"
-import { describeUser, isForeign, mayResume, setUser, userOf } from "./access/sessionHolder.ts"
+import {
+  describeUser,
+  epochColumn,
+  isForeign,
+  mayResume,
+  restoreEpoch,
+  setUser,
+  userOf
+} from "./access/sessionHolder.ts"
 import { Admission, type AdmittingRegistry, type NodeOverload, type OpenRequest } from "./Admission.ts"
 import { sessionLost } from "./alerts.ts"
 import { BridgeRegister } from "./bridges/BridgeRegister.ts"
@@ -52,6 +60,18 @@ const reportForeignEnd = (session: Session, connection: ClientConnection): void 
   if (!isForeign(session, connection)) return
   const reason = `${describeUser(userOf(connection))} has ended the session of another login`
   reportDrops(session.services, session, { kind: sessionLost, count: session.countPromised(), reason })
+}
+
+/** Returns a function that gives the session back to its present user. Undefined: its user does not change. */
+const userRestorer = (session: Session, nextUser: string | null, nextOwner: Owner): (() => void) | undefined => {
+  const { owner, userName } = session
+  if (userName === nextUser && owner === nextOwner) return undefined
+  const { userEpoch = 0 } = epochColumn(session)
+  return () => {
+    session.userName = userName
+    if (userEpoch > 0 || epochColumn(session).userEpoch !== undefined) restoreEpoch(session, { userEpoch })
+    changeOwner(session, owner)
+  }
 }
 
 export class Sessions extends MailboxActor<SessionsMessage>
@@ -247,11 +267,12 @@ export class Sessions extends MailboxActor<SessionsMessage>
       // [MQTT-3.1.2-4] [MQTT5-3.1.2-5]
       counters.sessions_resumed_total++
     }
+    const undo = resume ? userRestorer(session, connection.subject.userName ?? null, owner) : undefined
     setUser(session, connection.subject.userName ?? null)
     changeOwner(session, owner)
     charge(session, "connection")
     // [MQTT-3.2.2-1] [MQTT-3.2.2-2] [MQTT-3.2.2-3] [MQTT5-3.2.2-2] [MQTT5-3.2.2-3] session present
-    session.command({ _tag: "Attach", connection, connect, expiryMillis, sessionPresent: resume, batch })
+    session.command({ _tag: "Attach", connection, connect, expiryMillis, sessionPresent: resume, batch, undo })
     return session
   }
 

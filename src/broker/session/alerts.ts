@@ -182,6 +182,19 @@ export const keptQueue: AlertKind = {
   isNamedByOperator: true
 }
 
+export const subscriptionWithheld: AlertKind = {
+  name: "subscription_withheld",
+  severity: "warning",
+  title: "The access rules withhold messages from a subscriber",
+  advice: "If the denial is a mistake, correct the access rules, and the subscriber gets the messages that wait. " +
+    "Otherwise delete the subscription with `emqttd ctl subscriptions delete CLIENT_ID FILTER`, and its messages " +
+    "with `emqttd ctl queues delete CLIENT_ID --filter FILTER`.",
+  manual: "docs/reference/access-rules.md#denied-subscriptions",
+  ends: "check",
+  concern: "queue",
+  counters: ["deliveries_dropped_denied_total"]
+}
+
 export const jobTimedOut: AlertKind = {
   name: "job_timed_out",
   severity: "warning",

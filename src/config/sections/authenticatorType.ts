@@ -82,7 +82,7 @@ export const clientRulesFields = {
     "ignore" (the next source is asked).`,
   aclRefreshMillis: setting("acl_refresh", "Refresh interval of access rules", duration("1s", "30d", "never"), "5m")`
     Time between two readings of a connected client's access rules, {range}, or "never". SIGHUP reads them too. The
-    client loses the subscriptions that they deny. If the reading fails, the old rules stay in force.`
+    broker withholds the subscriptions that they deny. If the reading fails, the old rules stay in force.`
 }
 
 const userQuery = "select username, password from mqtt_user where username = '%u' limit 1"

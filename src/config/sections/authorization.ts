@@ -1,6 +1,6 @@
 // `[authorization]`: what clients may do.
 import { Record } from "effect"
-import { choice, codec, duration, integer, listOf, quotedList, trueOrFalse } from "../settingCodecs.ts"
+import { choice, codec, duration, integer, listOf, plain, quotedList, trueOrFalse } from "../settingCodecs.ts"
 import { isTree } from "../SettingsSource.ts"
 import { section, setting } from "../table.ts"
 import { authenticatorDeclarations } from "./authentication.ts"
@@ -79,6 +79,13 @@ const ruleSources = codec<ReadonlyArray<RuleSource>, ReadonlyArray<Partial<RuleS
   }
 )
 
+const revocations = choice(["withhold", "disconnect"])
+const revocation = plain(
+  quotedList(["withhold", "disconnect"], "or"),
+  revocations.shape,
+  (input) => revocations.read(input === "unsubscribe" ? "withhold" : input)
+)
+
 export const authorization = section({
   isLive: true,
   fields: {
@@ -116,15 +123,11 @@ export const authorization = section({
       PUBACK or PUBREC 0x87 Not authorized with QoS 1 and 2, and 3.x clients get their usual acknowledgement.
       "disconnect": the client is disconnected (MQTT 5: DISCONNECT 0x87). A denied SUBSCRIBE gets 0x87 (3.1.1: 0x80) for
       that filter. A denied will is not published.`,
-    whenRevoked: setting(
-      "when_revoked",
-      "When a subscription is revoked",
-      choice(["unsubscribe", "disconnect"]),
-      "unsubscribe"
-    )`
-      When rules change, the broker checks the subscriptions of connected clients again. "unsubscribe": the client loses
-      the denied subscriptions without a notification, because MQTT has none. "disconnect": it is also disconnected
-      (MQTT 5: DISCONNECT 0x87 Not authorized). The log has a line for each.`,
+    whenRevoked: setting("when_revoked", "When a subscription is revoked", revocation, "withhold")`
+      What happens to a connected client when a change of the access rules denies one of its subscriptions. "withhold":
+      it keeps the subscription, and gets no denied message while the denial lasts. MQTT has no way to tell it.
+      "disconnect": it is also disconnected (MQTT 5: DISCONNECT 0x87 Not authorized). "unsubscribe" is another name for
+      "withhold".`,
     denyCovers: setting("deny_covers", "Deny overlapping filters", trueOrFalse, true, "uniform")`
       Whether a client that may not read a topic is also denied each filter that matches it. If "a/b" is denied, "a/+"
       and "#" are denied too. false: as in the Erlang emqttd, the client can still read "a/b" through such a wider

@@ -168,12 +168,15 @@ const Session = (
 ) => {
   const waiting = [...in_flight.messages.flatMap(({ message }) => message ?? []), ...queue.messages]
   const { error, suggestions } = useNearMisses(subscriptions.map(({ topic_filter }) => topic_filter))
-  const filterCell = ({ topic_filter }: Details["subscriptions"][number]) => {
+  const filterCell = ({ topic_filter, withheld }: Details["subscriptions"][number]) => {
     const suggestion = suggestions.get(topic_filter)
-    return suggestion === undefined ? topic_filter : (
+    const warning = withheld === undefined
+      ? suggestion && subscriptionTexts.nearMiss(suggestion)
+      : subscriptionTexts.withheld(withheld.by, withheld.partial, numberText(withheld.missed))
+    return warning === undefined ? topic_filter : (
       <>
         <Name of={topic_filter} />
-        <Paragraph class="effect warn" of={subscriptionTexts.nearMiss(suggestion)} />
+        <Paragraph class="effect warn" of={warning} />
       </>
     )
   }
@@ -195,6 +198,9 @@ const Session = (
         />
       </div>
       {error !== undefined && <Paragraph class="note warn" role="alert" of={subscriptionTexts.unchecked(error)} />}
+      {queue.withheld !== undefined && (
+        <Paragraph class="note warn" of={subscriptionTexts.waiting(numberText(queue.withheld))} />
+      )}
       {mayChange() && session.owed > 0 && (
         <>
           <h3>{t.next}</h3>

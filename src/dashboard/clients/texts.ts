@@ -2,6 +2,9 @@
 import { counted } from "../format/numbers.ts"
 
 export const subscriptionTexts = {
+  withheld: (by: string, isPartial: boolean, missed: string) =>
+    `The access rules deny ${isPartial ? "some of its topics" : "it"} (${by}). Missed messages: ${missed}.`,
+  waiting: (count: string) => `Messages that wait until the access rules allow them: ${count}.`,
   nearMiss: (suggestion: string) => `No known topic matches. Did you mean ${suggestion}?`,
   unchecked: (reason: string) => `The page could not check whether these filters match a topic: ${reason}`,
   missing: (nodes: ReadonlyArray<string>) => `no response from ${nodes.join(", ")}`

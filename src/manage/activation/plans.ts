@@ -126,7 +126,7 @@ export const planForAccessRules = (settings: Settings, { stored, total }: Stored
     forConnected: [
       whenRevoked === "disconnect"
         ? "Connected clients are disconnected if these rules deny one of their subscriptions."
-        : "Connected clients lose the subscriptions that these rules deny."
+        : "Connected clients keep their subscriptions, but get no messages that these rules deny."
     ]
   }
 }

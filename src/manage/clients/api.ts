@@ -89,7 +89,17 @@ export const ClientSubscription = Schema.Struct({
   retain_as_published: Schema.Boolean,
   retain_handling: Schema.Int,
   /** 0 means that the subscription has no identifier. */
-  identifier: Schema.Int
+  identifier: Schema.Int,
+  /** Set while the access rules deny the subscription, so that the broker withholds its messages. */
+  withheld: Schema.optionalKey(Schema.Struct({
+    /** The access rule or the source that denies it. */
+    by: Schema.String,
+    /** True if a deny rule matches only some of its topics. It still delivers the others. */
+    partial: Schema.Boolean,
+    since: Schema.Finite,
+    /** The messages that were published during the denial, and that the client will not get. */
+    missed: Schema.Int
+  }))
 })
 
 export const ClientWill = Schema.Struct({
@@ -126,6 +136,8 @@ export const ClientDetails = Schema.Struct({
     in_memory: Schema.Int,
     bytes: Schema.Finite,
     on_disk: Schema.Int,
+    /** Set if messages wait because the access rules deny them. For an absent client, only those in memory count. */
+    withheld: Schema.optionalKey(Schema.Int),
     messages: Schema.Array(WaitingMessage)
   }),
   /** Messages with QoS 1 and 2 that the client has not acknowledged. `messages` has the oldest 100. */

@@ -69,14 +69,29 @@ export const sessionRows = (
       session.expires_at === null ? "" : `, ends ${timeText(session.expires_at)}`
     }`
   ],
-  ["queue", `${queue.in_memory + queue.on_disk} messages, ${bytesText(queue.bytes)} in memory`],
+  [
+    "queue",
+    `${queue.in_memory + queue.on_disk} messages, ${bytesText(queue.bytes)} in memory${
+      queue.withheld === undefined ? "" : `, ${queue.withheld} withheld by the access rules`
+    }`
+  ],
   ["in flight", `${in_flight.total} messages`],
   ["will", will === null ? "none" : `${plain(will.topic)}, ${bytesText(will.payload_bytes)}, QoS ${will.qos}`],
   ["subscriptions", String(session.subscriptions)]
 ]
 
+export const withheldText = (
+  { by, partial }: NonNullable<ClientDetails["subscriptions"][number]["withheld"]>
+): string => `${partial ? "partly " : ""}withheld (${plain(by)})`
+
 export const subscriptionLines = ({ session, subscriptions }: ClientDetails): ReadonlyArray<string> => [
-  ...subscriptions.map(({ qos, topic_filter }) => `  ${plain(topic_filter)} (QoS ${qos})`),
+  ...subscriptions.map(({ qos, topic_filter, withheld }) =>
+    `  ${plain(topic_filter)} (QoS ${qos})${
+      withheld === undefined
+        ? ""
+        : `: ${withheldText(withheld)} since ${timeText(withheld.since)}, ${withheld.missed} messages missed`
+    }`
+  ),
   ...(session.subscriptions > subscriptions.length ? ["  …"] : [])
 ]
 

@@ -5,6 +5,7 @@ import { AddressRange } from "../../access/rules/AddressRange.ts"
 import type { SteadyClock } from "../../base/otp/SteadyClock.ts"
 import type { Connection } from "../../broker/connection/Connection.ts"
 import type { Subscription } from "../../broker/router/Subscription.ts"
+import { countWithheld } from "../../broker/session/access/foreseeWithheld.ts"
 import type { ClientConnection } from "../../broker/session/ClientConnection.ts"
 import type { LastWill } from "../../broker/session/LastWill.ts"
 import { ExchangeState } from "../../broker/session/outgoing/InflightWindow.ts"
@@ -82,11 +83,12 @@ export const showClient = Effect.fnUntraced(
   function* (node: Needs, scope: Scope, clientId: string, notFound: string) {
     const id = scope.idOf(clientId)
     const subscriptions = yield* runInSlices(node, () => {
-      const all = node.sessions.ofClient(id)?.subscriptions
+      const holder = node.sessions.ofClient(id)
+      const all = holder?.subscriptions
       return makePage({ limit: subscriptionsShown }, {
         entries: all ? atMost(all.size, all.values()) : [],
         nameOf: ({ topicFilter }) => topicFilter,
-        rowOf: (subscription) => subscriptionRow(scope, subscription)
+        rowOf: (subscription) => subscriptionRow(scope, holder, subscription)
       })
     })
     const session = node.sessions.ofClient(id)
@@ -175,13 +177,26 @@ const clientRow = (scope: Scope, { client, session }: Connected, clock: SteadyCl
   expiry_seconds: secondsOf(session.expiryMillis)
 })
 
-export const subscriptionRow = (scope: Scope, subscription: Subscription): ClientSubscription => ({
+const denialOf = (session: Session | undefined, topicFilter: string): Pick<ClientSubscription, "withheld"> => {
+  const denial = session?.lazyOutgoing?.acl?.rights.denials.get(topicFilter)
+  if (session === undefined || denial === undefined) return {}
+  const { clock } = session.services.scheduler
+  const { dropped: missed, since, verdict: { _tag, by } } = denial
+  return { withheld: { by, partial: _tag === "Overlaps", since: clock.toSystemTime(since), missed } }
+}
+
+export const subscriptionRow = (
+  scope: Scope,
+  session: Session | undefined,
+  subscription: Subscription
+): ClientSubscription => ({
   topic_filter: scope.shownFilter(subscription.topicFilter),
   qos: subscription.qos,
   no_local: subscription.noLocal,
   retain_as_published: subscription.retainAsPublished,
   retain_handling: subscription.retainHandling,
-  identifier: subscription.subscriptionIdentifier
+  identifier: subscription.subscriptionIdentifier,
+  ...denialOf(session, subscription.topicFilter)
 })
 
 const connectionOf = (scope: Scope, client: ClientConnection, clock: SteadyClock): ClientConnected => ({
@@ -210,6 +225,7 @@ const detailsOf = (
 ): Omit<ClientDetails, "events"> => {
   const { client, clientId, details, durable, expiryMillis, pending, userName } = session
   const { expiresAt, outgoing, stored, will } = details
+  const withheld = countWithheld(session)
   return {
     ...scope.client(clientId),
     connected: client !== null && client.accepting,
@@ -224,10 +240,12 @@ const detailsOf = (
     },
     subscriptions,
     queue: {
-      in_memory: outgoing?.queue.size ?? 0,
-      bytes: outgoing?.queue.bytes ?? 0,
-      on_disk: outgoing === null ? stored : outgoing.pending - outgoing.queue.size - outgoing.inflight.size,
-      messages: outgoing?.queue.first(messagesShown).map(({ message }) => waiting(scope, message, clock)) ?? []
+      in_memory: (outgoing?.queue.size ?? 0) + (outgoing?.withheld?.inMemory.size ?? 0),
+      bytes: (outgoing?.queue.bytes ?? 0) + (outgoing?.withheld?.inMemory.bytes ?? 0),
+      on_disk: outgoing?.onDisk.messages ?? stored,
+      ...withheld > 0 && { withheld },
+      messages: [outgoing?.withheld?.inMemory, outgoing?.queue].flatMap((list) => list?.first(messagesShown) ?? [])
+        .slice(0, messagesShown).map(({ message }) => waiting(scope, message, clock))
     },
     in_flight: {
       total: outgoing?.inflight.size ?? 0,

@@ -2,6 +2,7 @@
 // client resumes a session.
 import { Effect } from "effect"
 import { nameError } from "../../access/users/nameError.ts"
+import { forgetRights } from "../../broker/session/access/applyRules.ts"
 import { deletedUserOf, setUser } from "../../broker/session/access/sessionHolder.ts"
 import { changeOwner } from "../../broker/session/charges.ts"
 import type { Session } from "../../broker/session/Session.ts"
@@ -55,6 +56,7 @@ const assignSession = (session: Session, to: string): void => {
   const isOther = session.userName !== name || deletedUserOf(session) !== undefined
   if (isOther) session.dismiss(ReasonCode.AdministrativeAction, "its session was given to another user")
   if (session.isFinished) return
+  if (isOther) forgetRights(session)
   setUser(session, name)
   if (tenant === undefined) changeOwner(session, `user ${name}`)
   session.save()

@@ -2,7 +2,14 @@
 // and message rules have left.
 import { sumOf } from "../../base/std/collections.ts"
 import { counted } from "../../base/std/text.ts"
-import { abandonedQueue, jobStuck, keptQueue, longQueue, sessionExpiring } from "../../broker/session/alerts.ts"
+import {
+  abandonedQueue,
+  jobStuck,
+  keptQueue,
+  longQueue,
+  sessionExpiring,
+  subscriptionWithheld
+} from "../../broker/session/alerts.ts"
 import { deletionOf, type ExpiringSession, expiryOf } from "../../broker/session/doubt/sessionEnd.ts"
 import type { QueueStatus } from "../../broker/session/groups/Groups.ts"
 import { isSession } from "../../broker/session/groups/Members.ts"
@@ -13,6 +20,7 @@ import type { AlertKind } from "../../metrics/AlertKind.ts"
 import type { Finding } from "../../metrics/Alerts.ts"
 import type { AlertCheck } from "../health/AlertCheck.ts"
 import type { Parts } from "../server/NodeParts.ts"
+import { findWithheld } from "./findWithheld.ts"
 
 const dayMillis = 86_400_000
 const weekMillis = 7 * dayMillis
@@ -94,8 +102,9 @@ const isHalfFull = ({ details, durable, pending, services: { settings: { queue }
   2 * (details.outgoing?.queuedBytes ?? durable?.storedBytes ?? 0) >= queue.maxBytes
 
 /** A full window with room in the socket means that acknowledgements are the limit. */
-const causeOfQueue = ({ client, details: { outgoing } }: Session): string => {
+const causeOfQueue = ({ client, details: { outgoing }, pending }: Session): string => {
   if (client === null) return "the client is away"
+  if (2 * (outgoing?.withheldCount ?? 0) > pending) return "the access rules deny them to the client"
   if (client.outlet.congested) return "the client or its network reads too slowly"
   const { capacity = Infinity, size = 0 } = outgoing?.inflight ?? {}
   if (size < Math.min(capacity, client.receiveMaximum)) return "they arrive faster than the broker can deliver them"
@@ -113,6 +122,9 @@ export const checks: ReadonlyArray<AlertCheck<Parts<"services" | "sessions">>> =
 }, {
   kinds: [keptQueue],
   find: ofKept
+}, {
+  kinds: [subscriptionWithheld],
+  scan: findWithheld
 }, {
   kinds: [longQueue, abandonedQueue, sessionExpiring],
   *scan(node) {

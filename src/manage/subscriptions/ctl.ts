@@ -12,6 +12,7 @@ import {
 } from "../../base/terminal/flags.ts"
 import { plain } from "../../base/terminal/render.ts"
 import { clientId } from "../clients/ctl.ts"
+import { withheldText } from "../clients/ctl.ts"
 import { ask, askAndPrint, askForPage, inHelp, print } from "../ctl/subcommand.ts"
 
 const list = Command.make("list", {
@@ -27,7 +28,11 @@ const list = Command.make("list", {
     field: "subscriptions",
     tenantAfter: 1,
     headings: ["CLIENT ID", "TOPIC FILTER", "QOS"],
-    cells: ({ client_id, qos, topic_filter }) => [plain(client_id), plain(topic_filter), String(qos)]
+    cells: ({ client_id, qos, topic_filter, withheld }) => [
+      plain(client_id),
+      plain(topic_filter),
+      withheld === undefined ? String(qos) : `${qos}, ${withheldText(withheld)}`
+    ]
   })).pipe(
     Command.withDescription("List the subscriptions. --prefix and --search apply to the topic filter."),
     Command.withExamples([{ command: "emqttd ctl subscriptions list --client meter-17" }])

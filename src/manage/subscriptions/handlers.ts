@@ -33,7 +33,7 @@ export const handlers: Handlers<typeof SubscriptionsApi, Needs> = (node) => ({
         (topic_filter === undefined || filterOf(one) === topic_filter) &&
         (qos === undefined || one.subscription.qos === qos) &&
         (group === undefined || one.subscription.group === group),
-      rowOf: ({ clientId, subscription }) => listed(scope, clientId, subscription)
+      rowOf: ({ clientId, subscription }) => listed(scope, node.sessions.get(clientId), clientId, subscription)
     }))
   }),
   waiting: Effect.fnUntraced(function* ({ query }) {
@@ -80,7 +80,8 @@ export const handlers: Handlers<typeof SubscriptionsApi, Needs> = (node) => ({
     )
     yield* granted(event)
     yield* logChange(node, "client subscribed by the administrator", { client_id, topic_filter })
-    return listed(scope, client_id, yield* orNotFound(session.subscriptions?.get(topic_filter), noSession(client_id)))
+    const subscription = yield* orNotFound(session.subscriptions?.get(topic_filter), noSession(client_id))
+    return listed(scope, session, client_id, subscription)
   }),
   remove: Effect.fnUntraced(function* ({ query }) {
     const scope = yield* scopeOf(node, query)
@@ -133,7 +134,12 @@ export function* subscriptionsOf(sessions: Iterable<Session | undefined>): Itera
   }
 }
 
-const listed = (scope: Scope, clientId: string, subscription: Subscription): ListedSubscription => ({
+const listed = (
+  scope: Scope,
+  session: Session | undefined,
+  clientId: string,
+  subscription: Subscription
+): ListedSubscription => ({
   ...scope.client(clientId),
-  ...subscriptionRow(scope, subscription)
+  ...subscriptionRow(scope, session, subscription)
 })

@@ -86,7 +86,7 @@ describe("users and rules in Redis", () => {
       while (!broker.lines.some((line) => line.includes(text))) await client.ping()
     }
     await Effect.runPromise(broker.broker.reloadRules())
-    await told("subscription removed: denied now")
+    await told("subscription withheld: denied now")
     assert.isDefined(broker.session("c1").subscriptions?.get("own/bob/#"))
     assert.isUndefined(broker.session("c1").subscriptions?.get("in"))
     await server().kill()

@@ -6,6 +6,7 @@ import { defaultSettings } from "../../../src/app/settings/catalog.ts"
 import type { AuthHttpSettings } from "../../../src/config/sections/authenticators/http.ts"
 import type { Settings } from "../../../src/config/Settings.ts"
 import { type Asked, TestServer } from "../../access/http/TestServer.ts"
+import { allowedFilters } from "../../support/allowedFilters.ts"
 import { type InnerBroker, startInnerBroker } from "../../support/innerBroker.ts"
 import { stopAllClocks } from "../../support/stopClock.ts"
 
@@ -204,11 +205,11 @@ describe("access rules of an HTTP service", () => {
     await client.receiveBytes("40 03 00 01 87")
   })
 
-  it("a reload asks about the subscriptions of who is there: denied ones go, what gets no response stays", async () => {
+  it("a reload asks about the subscriptions of who is there: denied ones are withheld, what gets no response stays", async () => {
     const { broker, server } = await start()
     const client = await broker.connect(5, { username: "u", clientId: "s" })
     for (const topic of ["a", "b"]) await client.subscribe(topic)
-    const filters = () => [...broker.session("s").subscriptions?.topicFilters() ?? []]
+    const filters = () => allowedFilters(broker.session("s")) ?? []
     server.reply = (question) => ({ status: topicOf(question) === "a" ? 503 : 200 })
     const asked = server.asked.length
     await Effect.runPromise(broker.broker.reloadRules())
@@ -275,7 +276,7 @@ describe("access rules of an HTTP service", () => {
     // Of two that wait the later one is served.
     assert.notStrictEqual((await second.receive("connack")).reasonCode, 0)
     assert.isTrue((await third.receive("connack", { reasonCode: 0 })).sessionPresent)
-    assert.deepStrictEqual([...broker.session("s").subscriptions?.topicFilters() ?? []], ["b"])
+    assert.deepStrictEqual(allowedFilters(broker.session("s")), ["b"])
     await third.ping()
   })
 })

@@ -8,6 +8,7 @@ import { assert, describe, it, onTestFinished } from "vitest"
 import type { Settings } from "../../../src/config/Settings.ts"
 import { bySecret, keyPair, sign } from "../../access/authentication/tokens.ts"
 import { TestServer } from "../../access/http/TestServer.ts"
+import { allowedFilters } from "../../support/allowedFilters.ts"
 import { eventually } from "../../support/eventually.ts"
 import { startInnerBrokerWithoutStore } from "../../support/innerBroker.ts"
 import { advanceClock } from "../../support/stopClock.ts"
@@ -82,7 +83,7 @@ it("the new rights hold for publishes, subscriptions, waiting messages and the w
   for (const topic of ["b/1", "a/2", "b/3"]) await sender.publish(topic, "", { qos: 1 })
   const first = await client.receive("publish", { topic: "b/1" })
   await renew(client, await tokenWith({ sites: ["b", "c"] }))
-  assert.deepStrictEqual(broker.session("pump").subscriptions?.topicFilters(), ["b/#"])
+  assert.deepStrictEqual(allowedFilters(broker.session("pump")), ["b/#"])
   await client.acknowledge(first)
   await client.acknowledge(await client.receive("publish", { topic: "b/3" }))
   assert.deepStrictEqual([await mayPublish(client, "a/x"), await mayPublish(client, "c/x")], [false, true])
@@ -96,7 +97,7 @@ it("a renewal replaces the token's own access rules and its superuser flag", asy
   const client = await broker.connectWith({ root: true })
   for (let n = 0; n < 300; n++) await client.subscribe(`s/${n}`)
   await renew(client, await tokenWith({ acl: { publish: ["own"], subscribe: ["s/299"] } }))
-  assert.deepStrictEqual(broker.session("pump").subscriptions?.topicFilters(), ["s/299"])
+  assert.deepStrictEqual(allowedFilters(broker.session("pump")), ["s/299"])
   assert.deepStrictEqual([await mayPublish(client, "own"), await mayPublish(client, "x")], [true, false])
 })
 

@@ -1,12 +1,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Authorization } from "../../../src/access/rules/Authorization.ts"
-import { Permissions } from "../../../src/access/rules/Permissions.ts"
-import { Counters } from "../../../src/metrics/Counters.ts"
-import { Observers } from "../../../src/metrics/Observers.ts"
-import { Message } from "../../../src/mqtt/Message.ts"
-import { TopicTable } from "../../../src/mqtt/TopicTable.ts"
 import { ReadAuthorizer } from "../../../src/broker/session/access/ReadAuthorizer.ts"
-import type { ClientConnection } from "../../../src/broker/session/ClientConnection.ts"
+import type { SessionServices } from "../../../src/broker/session/SessionServices.ts"
 import { storedSubscription, Subscriptions } from "../../../src/broker/session/subscriptions/Subscriptions.ts"
 import { rulesOf, subjectOf } from "../../access/rules/asking.ts"
 
@@ -37,43 +32,15 @@ describe("messages of a client whose subscriptions are wider than Mosquitto's ac
         denyCovers: true
       })
     }
-    const subject = subjectOf()
-    // Only what the check needs of a connection.
-    const connection = {
-      mountpoint: "",
-      subject,
-      services: {
-        clientHooks: { subscribing: null },
-        rules,
-        counters: new Counters(),
-        observers: new Observers(),
-        groups: { passOn: () => false }
-      }
-    } as unknown as ClientConnection
+    // Only what the check needs of the services.
+    const services = { clientHooks: { subscribing: null }, rules, scheduler: { now: 0 } } as unknown as SessionServices
     const subscriptions = new CountedSubscriptions({ owner: "", chargeSubscriptions() {}, chargeReaders() {} })
     for (let n = 0; n < 20_000; n++) {
       for (const one of storedSubscription({ ...options, topicFilter: `+/${n}` })) subscriptions.set(one)
     }
-    const acl = new ReadAuthorizer(
-      connection,
-      new Permissions(rules, subject, 0),
-      { clientId: "c", subscriptions },
-      true
-    )
-    const topics = new TopicTable({ slots: 16, maximumBytes: 256 })
-    const refuses = (topic: string) => {
-      const payload = new Uint8Array()
-      const message = Message.make({
-        topic: topics.of(topic),
-        payload,
-        qos: 0,
-        retain: false,
-        publisher: "p",
-        properties: null,
-        now: 0
-      })
-      return acl.refuses(message, 0, { topicFilter: "+/1" })
-    }
+    const rights = { client: { subject: subjectOf(), mountpoint: "" }, denials: new Map(), checksAll: true }
+    const acl = new ReadAuthorizer({ clientId: "c", services, subscriptions, lazyOutgoing: null }, rights, null)
+    const refuses = (topic: string) => !acl.allows({ topic, qos: 0 }, { topicFilter: "+/1", qos: 0 })
     assert.isFalse(refuses("a/1"))
     for (let n = 2; n < 12; n++) assert.isTrue(refuses(`a/${n}`))
     assert.isAtMost(subscriptions.looked, 10 * 1_100)

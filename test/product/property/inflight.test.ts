@@ -31,7 +31,7 @@ describe("InflightWindow against a model", () => {
       const window = new InflightWindow(capacity)
       const model = new Map<number, InflightEntry>()
       for (let step = 0; step < 200; step++) {
-        if (random(2) === 0 && !window.isFull) {
+        if (random(2) === 0 && window.size < window.capacity) {
           const entry = window.open(message, null, random(2) === 0 ? 1 : 2, false, step)
           assert.isFalse(
             model.has(entry.packetIdentifier),
@@ -50,7 +50,7 @@ describe("InflightWindow against a model", () => {
           assert.isUndefined(window.get(identifier), `seed ${seed}: found after its end`)
         }
         assert.strictEqual(window.size, model.size)
-        assert.strictEqual(window.isFull, model.size >= capacity)
+        assert.strictEqual(window.size >= window.capacity, model.size >= capacity)
       }
       const ordered = window.inOrder()
       assert.deepStrictEqual(ordered.map((e) => e.order), [...model.values()].map((e) => e.order).sort((a, b) => a - b))

@@ -1,24 +1,30 @@
-// Decides for each message whether the client of a session may read it. Outgoing asks it in two cases. First, another
-// client has resumed the session or the access rules have changed: then this class checks until no older message is
-// left. Second, a subscription is wider than a file of Mosquitto lets the client read: then this class checks as long
-// as the connection lasts. Other sessions have no authorizer. A message is delivered if the client may
-// subscribe to exactly its topic, or if the access rules allow the whole filter of a matching subscription.
-import type { Authorization } from "../../../access/rules/Authorization.ts"
-import { Permissions } from "../../../access/rules/Permissions.ts"
-import type { Subject } from "../../../access/rules/Rule.ts"
+// Decides for each message whether the client of a session may read it. A session has an authorizer while one of its
+// subscriptions is denied, or is wider than a file of Mosquitto lets the client read, and while messages from before a
+// change of its client or its rights are left. Each check of the session makes a new one (applyRules.ts).
+//
+//   a message that the client may not read
+//   was published before the denial           waits (outgoing/WithheldMessages.ts)
+//   is published during the denial            is counted, and not queued
+//   comes while its rights are not known      waits for the next check, which decides between the two
+//
+// Invariant: an authorizer asks no service, and gives the same result for a topic as long as its rules are in force.
+// So no message overtakes a withheld one of its topic.
+import type { InForce } from "../../../access/rules/Authorization.ts"
+import { KnownPermissions } from "../../../access/rules/Permissions.ts"
+import type { Decision } from "../../../access/rules/Rule.ts"
 import { isOfClient } from "../../../config/sessionIds.ts"
-import { operatorForbids } from "../../../metrics/generalAlerts.ts"
 import type { Message } from "../../../mqtt/Message.ts"
+import type { QoS } from "../../../mqtt/Packet.ts"
+import { parseSharedFilter } from "../../../mqtt/Topic.ts"
 import { matchesName } from "../../../mqtt/topicRelations.ts"
 import type { Route } from "../../router/Route.ts"
 import { aclFilter } from "../../router/Subscription.ts"
-import { sessionLost } from "../alerts.ts"
-import type { ClientConnection } from "../ClientConnection.ts"
 import { unmountedFilter } from "../mountpoint.ts"
-import { countDrop } from "../outgoing/ZoneDrops.ts"
-import { reportDrops } from "../reportDrops.ts"
+import type { Addressed, WithheldMessages } from "../outgoing/WithheldMessages.ts"
+import type { SessionServices } from "../SessionServices.ts"
 import { isNotice } from "../streams/notices.ts"
 import type { Subscriptions } from "../subscriptions/Subscriptions.ts"
+import type { ClientIdentity, Denial } from "./denials.ts"
 
 /** Number of topics whose result is remembered. */
 const remembered = 1_024
@@ -30,159 +36,230 @@ const remembered = 1_024
  */
 const lookedThrough = 1_000
 
+/** The messages of further ended subscriptions wait for a later check. */
+const endedAtMost = 10_000
+
 interface ReadingSession {
   readonly clientId: string
-  /** Without those that were denied and removed. */
+  readonly services: SessionServices
   readonly subscriptions: Subscriptions | null
+  readonly lazyOutgoing: { readonly drops: { denied(message: Message, route: Route): void } } | null
 }
 
+/** A subscription that has ended while its messages wait. A service or a plugin decides only about whole filters. */
+export interface EndedSubscription {
+  readonly topicFilter: string
+  readonly filter: string
+  readonly qos: QoS
+}
+
+/** The result of a check of the session. */
+export interface Rights {
+  readonly client: ClientIdentity
+  /** By topic filter. */
+  readonly denials: Map<string, Denial>
+  /** True if a subscription is wider than the client may read, so that all its messages are checked. */
+  readonly checksAll: boolean
+  /** True if a source has given no result. */
+  readonly isUndecided?: boolean
+  /** The filters of the ended subscriptions that the client may read. */
+  readonly allowedEnded?: ReadonlySet<string>
+  /** Called when `ended` has a new entry. */
+  readonly onEnded?: () => void
+}
+
+/** A topic that a wide subscription has delivered until the file of Mosquitto changed. */
+export interface LostTopic extends Addressed, Pick<Denial, "dropped" | "since"> {}
+
 export class ReadAuthorizer {
-  private readonly connection: ClientConnection
-  private readonly permissions: Permissions
+  readonly rights: Rights
+  /** When it was made, by the broker's clock. */
+  readonly madeAt: number
+  /** Outgoing owns this field. */
+  withheld: WithheldMessages | null = null
+  /** By the topic filter of their routes. */
+  readonly ended: Map<string, EndedSubscription>
+  lost: LostTopic | null = null
   private readonly session: ReadingSession
-  private readonly checksAll: boolean
+  private readonly inForce: InForce
+  private readonly serial: number
+  private readonly permissions: KnownPermissions
+  /** The rules under which the client has got its wide subscriptions, and since when they are checked. */
+  private readonly first: { readonly permissions: KnownPermissions; readonly at: number }
   private readonly cache = new Map<string, boolean>()
-  private authorization: Authorization
-  private removed = true
+  /** The messages that have come while the rights of the client were not known. */
+  private early: WeakSet<Message> | null = null
 
-  /**
-   * `permissions` are those of the connection's client. `checksAll` says that a subscription is wider than the client
-   * may read. Then this class checks as long as the connection lasts.
-   */
+  /** `former` is the last authorizer of the same user. With `isOutdated`, the rights are from former access rules. */
   constructor(
-    connection: ClientConnection,
-    permissions: Permissions,
     session: ReadingSession,
-    checksAll = permissions.checksMessages
+    rights: Rights,
+    former: ReadAuthorizer | null,
+    { at = session.services.scheduler.now, inForce = session.services.rules, isOutdated = false } = {}
   ) {
-    this.connection = connection
-    this.permissions = permissions
+    const { hasOnlyNames, subject } = rights.client
     this.session = session
-    this.checksAll = checksAll
-    this.authorization = connection.services.rules.authorization
+    this.rights = rights
+    this.madeAt = at
+    this.inForce = inForce
+    this.serial = isOutdated ? 0 : inForce.authorization.serial
+    const { authorization, fence } = inForce
+    const permissions = this.permissions = new KnownPermissions(
+      { authorization, ...fence && { fence } },
+      subject,
+      hasOnlyNames
+    )
+    this.first = former?.rights.checksAll === true ? former.first : { permissions, at }
+    this.ended = former?.ended ?? new Map()
+    const lost = former?.lost ?? null
+    if (lost !== null && rights.checksAll && !this.allows(lost.message, lost.route)) this.lost = lost
   }
 
-  /** False while there may be messages that have to be checked. */
-  get settled(): boolean {
-    return this.removed && !this.checksAll
+  /** False if only older messages have to be checked. */
+  get isNeeded(): boolean {
+    return this.rights.checksAll || this.rights.denials.size > 0
   }
 
-  /**
-   * False until the router knows that denied subscriptions were removed. Messages that it still delivers are checked.
-   */
-  set settled(removed: boolean) {
-    this.removed = removed
+  /** True from a change of the access rules until the session is checked. */
+  get isOutdated(): boolean {
+    return this.serial !== this.inForce.authorization.serial
   }
 
-  allows(message: Message, qos: number): boolean {
-    return isNotice(message.topic) || (this.mayRead(message.topic, qos) && this.passesPlugins(message))
+  get hasEarly(): boolean {
+    return this.early !== null
   }
 
-  /**
-   * Returns true if the client may not read the message. The message is counted, and another member of a shared group
-   * gets it.
-   */
-  refuses(message: Message, qos: number, route: Route, mayPassOn = true): boolean {
-    if (this.allows(message, qos)) return false
-    const { topic } = message
-    const { services, services: { counters, drops, groups, log, observers }, sessionId } = this.connection
-    countDrop(drops, "denied")
-    const isPassedOn = mayPassOn && groups.passOn(message, route.topicFilter)
-    if (!isPassedOn) observers.note?.(this.session, message, route, "denied")
-    if (this.checksAll) counters.deliveries_filtered_total++
-    else if (!isPassedOn) {
-      counters.deliveries_dropped_denied_total++
-      if (deniedByFailure.has(this.connection) && !message.topicName.isSystem) {
-        const reason = "the access rules had no result when the client resumed its session"
-        reportDrops(services, { clientId: sessionId, connected: true }, { kind: sessionLost, qos, reason })
-      }
-      log.warning(
-        "message not delivered: the client may not read it any more",
-        { client_id: sessionId, topic },
-        operatorForbids
-      )
-      log.history.record(sessionId, { event: "messages_dropped", reason: "the client may not read them any more" })
-    }
-    return true
-  }
-
-  private mayRead(topic: string, qos: number): boolean {
-    const { authorization } = this.connection.services.rules
-    if (this.authorization !== authorization) this.cache.clear()
-    this.authorization = authorization
-    const key = `${qos}${topic}`
-    const known = this.cache.get(key)
-    if (known !== undefined) return known
-    const result = authorization.awaits
-      ? this.isBrought(topic, qos) || this.isAllowed(topic, topic, qos)
-      // The rules are asked first, because rules in memory are found by topic. A client may have a hundred thousand
-      // subscriptions.
-      : this.isAllowed(topic, topic, qos) || this.isBrought(topic, qos)
+  allows({ qos: published, topic }: Addressed["message"], route: Addressed["route"]): boolean {
+    const { allowedEnded, checksAll, denials } = this.rights
+    const { topicFilter } = route
+    const verdict = denials.get(topicFilter)?.verdict
+    const isSubscribed = this.session.subscriptions?.get(topicFilter) !== undefined
+    const isGranted = isSubscribed ? verdict === undefined : allowedEnded?.has(topicFilter) === true
+    if ((isGranted && !checksAll) || isNotice(topic)) return true
+    if (this.isOutdated) return false
+    const qos = Math.min(published, route.qos)
+    const key = `${qos}${topicFilter}\0${topic}`
+    let result = this.cache.get(key)
+    if (result !== undefined) return result
+    const goesByTopic = verdict === undefined
+      // Plugins check only filters.
+      ? isGranted || !this.hasPlugins
+      : verdict._tag === "Overlaps" || verdict._tag === "Uncovered"
+    const grant = verdict?._tag === "Overlaps" ? verdict.grant : undefined
+    // The rules are asked first, because they are found by topic. A client may have a hundred thousand subscriptions.
+    result = (goesByTopic && this.delivers(topic, topic, qos, grant)) || this.isBrought(topic, qos)
     if (this.cache.size >= remembered) this.cache.clear()
     this.cache.set(key, result)
     return result
   }
 
-  /** Plugins check only filters. So a message from before this connection needs a subscription that has stayed. */
-  private passesPlugins({ receivedAt, topic }: Message): boolean {
-    const { connectedAt, services, sessionId } = this.connection
-    if (services.clientHooks.subscribing === null || !isOfClient(sessionId)) return true
-    if (this.removed && receivedAt > connectedAt) return true
-    const key = `s${topic}`
-    const result = this.cache.get(key) ?? this.isSubscribed(topic)
-    this.cache.set(key, result)
-    return result
+  /** The subscriptions of the session have changed. */
+  forget(): void {
+    this.cache.clear()
   }
 
-  private isSubscribed(topic: string): boolean {
-    for (const { filter } of this.session.subscriptions?.values() ?? []) if (matchesName(filter, topic)) return true
-    return false
+  /** True if a replay of retained messages or a stream waits as a whole. Otherwise it skips the denied topics. */
+  pauses({ topicFilter }: Addressed["route"]): boolean {
+    const { checksAll, denials } = this.rights
+    const verdict = denials.get(topicFilter)?.verdict
+    if (verdict === undefined) return checksAll && this.isUnsure(undefined)
+    return verdict._tag !== "Overlaps" || this.isOutdated
   }
 
+  // --- messages that it does not allow -----------------------------------------------------------------------------
+
+  /** For a message that arrives. Returns false if the session has to queue it. */
+  turnsAway(message: Message, route: Route): boolean {
+    if (this.session.services.groups.passOn(message, route.topicFilter)) return true
+    const denial = this.rights.denials.get(route.topicFilter)
+    if (this.isUnsure(denial)) {
+      if (message.receivedAt > (denial?.since ?? this.first.at)) (this.early ??= new WeakSet()).add(message)
+      return false
+    }
+    if (message.receivedAt <= (denial?.since ?? this.first.at) && !this.isFenced(message, denial)) return false
+    this.countDenied(message, route)
+    return true
+  }
+
+  /** Decides about a queued message that `former` could not decide about. Returns true if it leaves the queue. */
+  turnsAwayEarly(former: ReadAuthorizer, message: Message, route: Route): boolean {
+    return former.early?.has(message) === true && !this.allows(message, route) && this.turnsAway(message, route)
+  }
+
+  /** True if a message in the queue of a shared group waits for this member. */
+  awaits(message: Message, { topicFilter }: Route): boolean {
+    const denial = this.rights.denials.get(topicFilter)
+    return this.isUnsure(denial) || (message.receivedAt <= this.madeAt && !this.isFenced(message, denial))
+  }
+
+  /** The client does not get this message. */
+  countDenied(message: Message, route: Route): void {
+    const { session } = this
+    if (this.noteMissed(message, route)) return session.lazyOutgoing?.drops.denied(message, route)
+    session.services.counters.deliveries_filtered_total++
+    session.services.observers.note?.(session, message, route, "denied")
+  }
+
+  /** Returns false if the client has subscribed knowing that it gets only some topics, and never had this one. */
+  noteMissed({ qos, topic, topicName }: Message, route: Route): boolean {
+    const { client: { mountpoint }, denials } = this.rights
+    const { first, session: { services: { scheduler } } } = this
+    const own = unmountedFilter(mountpoint, topic) ?? ""
+    const denial = denials.get(route.topicFilter) ??
+      (first.permissions !== this.permissions && first.permissions.delivers(own, own, Math.min(qos, route.qos))
+        ? this.lost ??= { message: { qos, topic }, route, since: scheduler.now, dropped: 0 }
+        : undefined)
+    if (denial !== undefined && !topicName.isSystem) denial.dropped++
+    return denial !== undefined
+  }
+
+  /** The message waits. If its subscription has ended, the next check asks about that filter. */
+  noteWaiting({ topic }: Message, { qos, topicFilter }: Route): void {
+    const { ended, session: { subscriptions } } = this
+    if (!this.inForce.authorization.awaits && !this.hasPlugins) return
+    if (ended.size >= endedAtMost || ended.has(topicFilter) || subscriptions?.get(topicFilter) !== undefined) return
+    // The filter of a stream has a prefix that the access rules do not know.
+    const filter = parseSharedFilter(topicFilter)?.filter ?? topicFilter
+    const asked = matchesName(filter, topic) ? filter : topic
+    ended.set(topicFilter, { topicFilter: asked, filter: asked, qos })
+    this.rights.onEnded?.()
+  }
+
+  /** A denial stays in force while its source does not respond. */
+  private isUnsure(denial: Denial | undefined): boolean {
+    if (this.isOutdated) return true
+    return denial === undefined ? this.rights.isUndecided === true : denial.verdict._tag === "Unchecked"
+  }
+
+  /** A wide subscription never keeps the messages of tenants for a client outside of the fence. */
+  private isFenced({ topic }: Message, denial: Denial | undefined): boolean {
+    return denial === undefined && this.permissions.isFenced(topic)
+  }
+
+  // --- the rules ---------------------------------------------------------------------------------------------------
+
+  private get hasPlugins(): boolean {
+    const { clientId, services } = this.session
+    return services.clientHooks.subscribing !== null && isOfClient(clientId)
+  }
+
+  /** True if a subscription that is not denied delivers the topic. */
   private isBrought(topic: string, qos: number): boolean {
+    const { checksAll, denials } = this.rights
     let looked = 0
     for (const one of this.session.subscriptions?.values() ?? []) {
-      if (this.checksAll && ++looked > lookedThrough) return false
-      if (!matchesName(one.filter, topic)) continue
-      if (!this.checksAll || this.isAllowed(aclFilter(one), topic, qos)) return true
+      if (checksAll && ++looked > lookedThrough) return false
+      if (denials.has(one.topicFilter) || !matchesName(one.filter, topic)) continue
+      if (!checksAll || this.delivers(aclFilter(one), topic, qos)) return true
     }
     return false
   }
 
   /** Returns true if the rules let this filter deliver the topic. */
-  private isAllowed(filter: string, topic: string, qos: number): boolean {
-    const own = unmountedFilter(this.connection.mountpoint, filter)
+  private delivers(filter: string, topic: string, qos: number, grant?: Decision): boolean {
+    const { mountpoint } = this.rights.client
+    const own = unmountedFilter(mountpoint, filter)
     if (own === undefined || own === "") return false
-    return this.permissions.delivers(own, unmountedFilter(this.connection.mountpoint, topic) ?? "", qos)
+    return this.permissions.delivers(own, unmountedFilter(mountpoint, topic) ?? "", qos, grant)
   }
 }
-
-/** These clients have lost a subscription because a source of access rules has failed, and not by a rule. */
-export const deniedByFailure = new WeakSet<ClientConnection>()
-
-const permissionsByConnection = new WeakMap<ClientConnection, Permissions>()
-
-/** Returns the permissions of the connection's client. All checks of its session share one object. */
-export const awaitedPermissions = (connection: ClientConnection): Permissions => {
-  const { services: { rules }, subject } = connection
-  // The first read of `asking` creates the object, which most connections never need.
-  if (rules.authorization.awaits) return connection.asking.permissions
-  const known = permissionsByConnection.get(connection)
-  const permissions = known?.subject === subject ? known : new Permissions(rules, subject, 0)
-  permissionsByConnection.set(connection, permissions)
-  return permissions
-}
-
-/** The client of a session as the access rules know it, with the mount point of its topics. */
-export interface ClientIdentity {
-  readonly subject: Subject
-  readonly mountpoint: string
-}
-
-/** Returns true if the access rules cannot distinguish the two clients. */
-export const isSameClient = (a: ClientIdentity, b: ClientIdentity): boolean =>
-  a.mountpoint === b.mountpoint && a.subject.clientId === b.subject.clientId &&
-  a.subject.userName === b.subject.userName && a.subject.address === b.subject.address &&
-  a.subject.listener === b.subject.listener && a.subject.certificateName === b.subject.certificateName &&
-  a.subject.superuser === b.subject.superuser && a.subject.rules === b.subject.rules &&
-  a.subject.claims === b.subject.claims && a.subject.by === b.subject.by && a.subject.source === b.subject.source

@@ -35,6 +35,7 @@ import type { QueueStatus } from "./Groups.ts"
 import {
   accepts,
   type Connected,
+  hasDenial,
   isIdle,
   isSession,
   type Keeper,
@@ -43,9 +44,11 @@ import {
   memberForNew,
   memberForWaiting,
   Members,
+  noteMissed,
   Payer,
   qosFor,
-  refusesWhenFull
+  refusesWhenFull,
+  withholds
 } from "./Members.ts"
 import { routeTo, type SubQueue } from "./SubQueue.ts"
 import { type Return, SubQueues } from "./SubQueues.ts"
@@ -226,7 +229,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     // Another member may have quota left.
     if (this.services.ledger.exceededQuota("queued_bytes", this.payer.owner, sizeOf(message))) this.settle()
     // A sub-queue may be set to keep no messages with QoS 0.
-    if (message.qos === 0 && this.isRefused(message)) return this.refusals.add(message, "new")
+    if (message.qos === 0 ? this.isRefused(message) : this.isDenied(message)) return this.refusals.add(message, "new")
     const { main } = this.subQueues
     if (!main.reserve(message) && this.keepsJobs) main.protectJobs(message)
     main.add(message, this.isStored, true)
@@ -235,6 +238,22 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   private isRefused(message: Message): boolean {
     const { list } = this.members
     return list.some(({ subscriber }) => subscriber.connected) && !list.some(({ route }) => accepts(route, message))
+  }
+
+  /** True if the message is published while the access rules deny it to all members. */
+  private isDenied(message: Message): boolean {
+    const { key, members: { list }, others } = this
+    return list.length > 0 && list.every(({ route }) => !mayRead(route, message) && !withholds(route, message)) &&
+      others.count(key).all === 0
+  }
+
+  get withheld(): number {
+    return Math.min(this.refusals.withheld, this.subQueues.size)
+  }
+
+  offerParked(): void {
+    this.refusals.giveBack()
+    this.wake()
   }
 
   takeOver(message: Message): void {
@@ -574,7 +593,7 @@ const backoffMillisPerMessage = 10
  * Handles the messages of a shared group that no connected member on this node accepts. Such a message visits each
  * other node with a connected member. If nobody accepts it, it is parked until another member connects. A part of one
  * GroupQueue.
- * A message is dropped here only if all members are connected and none accepts it.
+ * A message is dropped here only if no member can accept it later. One from before a denial waits for its end.
  */
 class Refusals implements Keeper {
   readonly connected = false
@@ -584,9 +603,16 @@ class Refusals implements Keeper {
   private readonly queue: GroupQueue
   private parkedAt = Infinity
   private retries = 0
+  /** The parked messages that wait for the end of a denial, and their number before they were offered again. */
+  private denied = 0
+  private deniedBefore = 0
 
   constructor(queue: GroupQueue) {
     this.queue = queue
+  }
+
+  get withheld(): number {
+    return Math.max(this.denied, this.deniedBefore)
   }
 
   add(message: Message, search: Search): void {
@@ -596,14 +622,20 @@ class Refusals implements Keeper {
     const connected = members.list.filter(({ subscriber }) => subscriber.connected)
     // If a member may read the message, it is too large for this member.
     const reader = connected.find(({ route }) => mayRead(route, message))
-    if (reader === undefined && connected.length > 0) counters.deliveries_filtered_total++
-    const { hasAbsent } = members
-    const isAwaited = hasAbsent || search === "awaited"
+    const isFiltered = reader === undefined &&
+      members.list.some(({ route }) => !mayRead(route, message) && !hasDenial(route))
+    if (isFiltered) counters.deliveries_filtered_total++
+    const isWithheld = members.list.some(({ route }) => withholds(route, message))
+    const isForLater = members.mayTakeLater(message)
+    const isAwaited = isForLater || search === "awaited"
     if (others.search(key, message, search === "new", isAwaited)) return
-    if (!hasAbsent && others.passOn(key, message)) return
+    if (!isForLater && others.passOn(key, message)) return
+    if (isWithheld && reader === undefined) this.denied++
     if (isAwaited || others.mayHaveAbsent(key)) return this.park(message)
     // The session drops it and reports why [MQTT5-3.1.2-25].
     if (reader !== undefined) return reader.subscriber.deliver(message, reader.route)
+    const missing = members.list.filter(({ route }) => noteMissed(route, message))
+    if (missing.length > 0) counters.deliveries_dropped_denied_total++
     const fields = { topic_filter: key, topic: message.topic }
     trackRefusal(observers, this.queue.subQueues.main, message, this.queue.route, "denied")
     log.about(key, "info", "message dropped: no member of the shared group may read it", fields, operatorForbids)
@@ -618,6 +650,8 @@ class Refusals implements Keeper {
 
   /** The parked messages go to the front of the queue. */
   giveBack(): void {
+    if (this.denied > 0) this.deniedBefore = this.denied
+    this.denied = 0
     this.parkedAt = Infinity
     this.queue.keepers.delete(this)
     this.queue.subQueues.unpark()
@@ -626,6 +660,7 @@ class Refusals implements Keeper {
   tick(): void {
     const { subQueues, services: { scheduler } } = this.queue
     this.areRecent = false
+    if (subQueues.isEmpty) this.deniedBefore = 0
     const backoff = backoffMillis(firstBackoffMillis, longestBackoffMillis, this.retries)
     if (scheduler.now < this.parkedAt + Math.max(backoff, subQueues.size * backoffMillisPerMessage)) return
     this.retries++

@@ -204,6 +204,10 @@ export class GroupQueues implements Groups, QueueList, Queues {
     if (first !== undefined && queues.size > 1 && queues.delete(first)) queues.add(first)
   }
 
+  rightsChanged(session: Subscriber): void {
+    for (const queue of this.ofMember.get(session) ?? []) queue.offerParked()
+  }
+
   takeBack(session: Subscriber, done?: () => void): void {
     invariant(isSession(session), "only a session keeps messages of a group")
     if (this.ofMember.size > 0) { for (const queue of this.ofMember.get(session) ?? []) queue.membersChanged() }

@@ -16,6 +16,8 @@ export interface QueueStatus {
   readonly payer: { readonly owner: Owner }
   /** Undefined while a member is connected. */
   readonly absentMillis: number | undefined
+  /** How many messages wait because the access rules deny them to all members. */
+  readonly withheld: number
   /** The members on this node. */
   readonly members: { readonly all: Iterable<Subscriber> }
   /** Ends the queue with its messages. It raises no alert. */
@@ -36,6 +38,8 @@ export interface Groups {
 
   /** The session may have room for messages now, or its client has gone. */
   wakeQueuesOf(session: Subscriber): void
+  /** The session may read other messages now. */
+  rightsChanged(session: Subscriber): void
   /** See GiveBack.ts. `done` is called when the session has given back everything, which may be at once. */
   takeBack(session: Subscriber, done?: () => void): void
   /** Gives a message that a member does not send back to the group of this filter. False: there is no such group. */

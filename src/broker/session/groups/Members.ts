@@ -49,8 +49,20 @@ export const qosFor = ({ qos }: Route, message: Message): QoS => qos < message.q
 export const mayRead = (route: Route, message: Message): boolean => {
   const { subscriber } = route
   if (!isSession(subscriber)) return subscriber.mayRead?.(message.topic) !== false
-  return subscriber.lazyOutgoing?.acl?.allows(message, qosFor(route, message)) !== false
+  return subscriber.lazyOutgoing?.acl?.allows(message, route) !== false
 }
+
+const authorizerOf = ({ subscriber }: Route) => isSession(subscriber) ? subscriber.lazyOutgoing?.acl : undefined
+
+/** True if the member may not read the message now, and the message waits for the end of that denial. */
+export const withholds = (route: Route, message: Message): boolean =>
+  !mayRead(route, message) && authorizerOf(route)?.awaits(message, route) === true
+
+export const hasDenial = (route: Route): boolean => authorizerOf(route)?.rights.denials.has(route.topicFilter) === true
+
+/** No member gets the message. Returns true if this member has a denial, whose alert counts the message. */
+export const noteMissed = (route: Route, message: Message): boolean =>
+  authorizerOf(route)?.noteMissed(message, route) === true
 
 /** The broker adds fewer bytes than this to a packet. */
 const maxAddedBytes = 64
@@ -199,8 +211,12 @@ export class Members {
     return true
   }
 
-  get hasAbsent(): boolean {
-    return this.list.some((member) => !member.subscriber.connected && isCurrent(member))
+  /** True if a member may take the message later: it is away, or the message waits for the end of its denial. */
+  mayTakeLater(message: Message): boolean {
+    return this.list.some((member) => {
+      const { route, subscriber } = member
+      return isCurrent(member) && (withholds(route, message) || (!subscriber.connected && mayRead(route, message)))
+    })
   }
 
   /** When the last member left. Undefined while one is connected. */

@@ -8,7 +8,7 @@ import type { DurableDelivery } from "../../../store/DurableDelivery.ts"
 import type { StoredSession } from "../../../store/Engine.ts"
 import { forgetName } from "../../../store/messageId.ts"
 import type { SessionServices } from "../SessionServices.ts"
-import { accepts } from "./Members.ts"
+import { accepts, withholds } from "./Members.ts"
 import { type ParentQueue, SubQueue } from "./SubQueue.ts"
 
 /** The messages that one member gives back, oldest first. */
@@ -84,7 +84,10 @@ export class SubQueues {
   putAside(kind: "deferred" | "parked", message: Message, isStored: boolean): void {
     const subQueue = this[kind] ??= this.makeSubQueue()
     subQueue.settle()
-    subQueue.reserve(message, ({ route, subscriber }) => !subscriber.connected || accepts(route, message))
+    subQueue.reserve(
+      message,
+      ({ route, subscriber }) => !subscriber.connected || accepts(route, message) || withholds(route, message)
+    )
     subQueue.add(message, isStored)
     if (subQueue.isSaved) this.main.save()
   }

@@ -4,8 +4,8 @@ import { invariant } from "../../../base/std/invariant.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import {
   applyChangedRules,
-  applyRulesToResumed,
   type CheckedSession,
+  checkResume,
   hasNothingToCheck,
   noteChecked
 } from "../access/applyRules.ts"
@@ -58,15 +58,11 @@ export const attach = (session: AttachedSession, command: Attach): void => {
   // If two connections wait for the access rules, the later one gets the session.
   if (session.resuming !== null && session.resuming !== connection) session.resuming.post(sentAway(connection))
   session.resuming = connection
-  if (session.client !== null) {
-    // [MQTT-3.1.4-2] [MQTT5-3.1.4-3] The client that is connected now is disconnected.
-    if (session.isOfClient) session.services.counters.sessions_taken_over_total++
-    session.client.post(sentAway(connection))
-    loseConnection(session)
-  }
-  chargeConnection(session, true)
-  if (hasNothingToCheck(session)) noteChecked(session, connection)
-  else if (!reauthorize(session, command, takenOver)) return
+  const applyRules = hasNothingToCheck(session) ? null : reauthorize(session, command)
+  if (applyRules === undefined) return
+  sendAway(session, connection)
+  if (applyRules === null) noteChecked(session, connection)
+  else applyRules()
   session.resuming = null
   const formerWill = takenOver ? session.lastWill : null
   invariant(session.client === null, "at most one connection is attached to a session")
@@ -102,19 +98,39 @@ export const attach = (session: AttachedSession, command: Attach): void => {
   formerWill?.arm(session.services, session.clientId, session.services.scheduler.now, Infinity)
 }
 
-/** Returns false if the client is refused, or if the access rules need more time. The command comes again then. */
-const reauthorize = (session: AttachedSession, command: Attach, takenOver: boolean): boolean => {
-  const { connection } = command
-  const result = applyRulesToResumed(session, connection, () => {
-    if (session.resuming === connection) session.command({ ...command, takenOver })
+/** [MQTT-3.1.4-2] [MQTT5-3.1.4-3] The client that is connected now is disconnected. */
+const sendAway = (session: AttachedSession, next: ClientConnection): void => {
+  if (session.client !== null) {
+    if (session.isOfClient) session.services.counters.sessions_taken_over_total++
+    session.client.post(sentAway(next))
+    loseConnection(session)
+  }
+  chargeConnection(session, true)
+}
+
+/**
+ * Returns a function that applies the rights of the new client. Undefined: the client is refused, or the access rules
+ * need more time, and then the command comes again. A connected client keeps the session until the result is there.
+ */
+const reauthorize = (session: AttachedSession, command: Attach): (() => void) | undefined => {
+  const { connection, takenOver } = command
+  const result = checkResume(session, connection, () => {
+    if (session.resuming === connection) session.command(command)
   })
+  if (result === "changed") {
+    // The connected client could otherwise hold the session by subscribing again and again.
+    const next = { ...command, takenOver: takenOver === true || session.client !== null }
+    sendAway(session, connection)
+    return reauthorize(session, next)
+  }
   if (result !== "undecided") return result
   session.resuming = null
-  const reason = "a plugin has no result for a subscription of the session"
+  command.undo?.()
+  const reason = "the access rules or a plugin have no result for a subscription of the session"
   connection.post({ _tag: "Refused", reasonCode: ReasonCode.ServerUnavailable, reason })
-  if (takenOver) goOffline(session, true)
-  else chargeConnection(session, false)
-  return false
+  if (takenOver === true) goOffline(session, true)
+  else chargeConnection(session, session.client !== null)
+  return undefined
 }
 
 /** The client has a new token. */

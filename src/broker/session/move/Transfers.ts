@@ -2,15 +2,13 @@
 // part of the registry, in its turns. The cluster calls the methods of the first section in its own turn.
 // Invariant: if the store has two sessions of one client and the messages of both count, one is marked as outdated. So
 // a crash during a move or a merge loses none of them.
-import { Permissions } from "../../../access/rules/Permissions.ts"
 import { invariant } from "../../../base/std/invariant.ts"
 import { sessionIdOf } from "../../../config/sessionIds.ts"
 import { raisedBeside } from "../../../metrics/generalAlerts.ts"
 import { parseOwner } from "../../../metrics/ledger/Owner.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { whenCommitted, whenCommittedOrStalled } from "../../../store/whenCommitted.ts"
-import { aclFilter } from "../../router/Subscription.ts"
-import { applyRules } from "../access/applyRules.ts"
+import { checkInherited } from "../access/applyRules.ts"
 import { epochColumn, restoreEpoch, verifiedUserOf } from "../access/sessionHolder.ts"
 import { reachColumn, restoreReach } from "../access/tenantReach.ts"
 import { sessionLost } from "../alerts.ts"
@@ -21,12 +19,10 @@ import { DurableState, leftAtOf } from "../DurableState.ts"
 import { LastWill } from "../LastWill.ts"
 import { setTimer } from "../life/deadlines.ts"
 import { clientReturned } from "../life/wills.ts"
-import { unmountedFilter } from "../mountpoint.ts"
 import { reportDrops } from "../reportDrops.ts"
 import type { Session } from "../Session.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { takeSubscriptions } from "../subscriptions/subscriptionRequests.ts"
-import { storedSubscription } from "../subscriptions/Subscriptions.ts"
 import type { MovedMessages } from "./MovedMessages.ts"
 import { PageBudget } from "./PageBudget.ts"
 import { type ConnectionRecord, type RemoteSessions, type SessionState, takenOverElsewhere } from "./RemoteSessions.ts"
@@ -516,11 +512,6 @@ const unusedNumber = ({ journal, settings: { node } }: SessionServices, { taken 
 // Merges an older session of a client into its present one. The present session takes the
 // messages. If it has never subscribed, it also takes the subscriptions: the client has asked to resume them, and may
 // have missed the CONNACK that said there was no session.
-// A connected client gets only subscriptions that the access rules allow at once. A client that connects
-// later is checked then.
-
-/** The highest number of subscriptions that can be checked within one turn. */
-const maxChecked = 1_000
 
 /**
  * Two users had a session of this client id while their nodes did not see each other. Neither gets the messages of
@@ -559,7 +550,8 @@ const mergeInto = (session: Session, state: SessionState, done: (batch: number) 
   const partDone = () => {
     if (--open === 0) done(journal.barrier())
   }
-  takeSubscriptions(session, state.row, allowed(session, state.subscriptions), partDone)
+  if (session.isOfClient) checkInherited(session, state.subscriptions.map(({ topicFilter }) => topicFilter))
+  takeSubscriptions(session, state.row, state.subscriptions, partDone)
   move.messages.merge(state, partDone)
 }
 
@@ -567,18 +559,3 @@ const inherits = (session: Session, { from, row, subscriptions }: SessionState):
   session.subscriptions === null && subscriptions.length > 0 &&
   (session.isOfClient || session.move.messages.awaitsSubscriptions) && !session.move.startedClean &&
   row.userName === session.userName && !session.move.messages.descendsFrom(from)
-
-const allowed = (session: Session, subscriptions: SessionState["subscriptions"]): SessionState["subscriptions"] => {
-  const { client } = session
-  if (client === null) return subscriptions
-  const permissions = new Permissions(client.services.rules, client.subject, 0)
-  const kept = subscriptions.slice(0, maxChecked).filter((row) =>
-    storedSubscription(row).some((one) => {
-      const filter = unmountedFilter(client.mountpoint, aclFilter(one))
-      return filter !== undefined && permissions.subscribe(filter, one.qos).allowed
-    })
-  )
-  // Some of these filters need a check of each message. This call sets that check up.
-  applyRules(session, client, [], permissions)
-  return kept
-}

@@ -48,6 +48,14 @@ export interface SessionMessages {
   readonly kept: number
 }
 
+/** Stored deliveries that the session has passed over (WithheldMessages.ts). `first` and `last` are sequences. */
+export interface EarlierDeliveries {
+  readonly onDisk: number
+  readonly bytesOnDisk: number
+  readonly first: number
+  readonly last: number
+}
+
 /** The sequences between `after` and `before`, without these two. */
 export interface Range {
   readonly after: number
@@ -204,6 +212,36 @@ export class Backlog {
     next.batch = next.notBefore = services.journal.barrier()
     for (const entry of exchanges) inflight.close(entry)
     backlog?.release()
+    return next
+  }
+
+  /**
+   * Returns a backlog that has the earlier deliveries, and all stored ones of the queue and the former backlog.
+   * `elsewhere` has the sequences of the session's other deliveries, which are in flight or in its inbox.
+   */
+  static withEarlier(
+    messages: Omit<SessionMessages, "keepsExchanges" | "kept">,
+    earlier: EarlierDeliveries,
+    elsewhere: ReadonlyArray<number>
+  ): Backlog {
+    const { durable, services, session } = messages
+    let next = Backlog.fromMemory({ ...messages, keepsExchanges: true, kept: 0 })
+    if (next === null) {
+      next = new Backlog(services, durable, 0, session)
+      next.after = next.youngest = earlier.last
+      next.unreadBytes = 0
+      next.restored = { after: 0, before: 0 }
+      next.shared = null
+      next.exchangesUnread = false
+      next.batch = next.notBefore = services.journal.barrier()
+    }
+    const after = next.after = Math.min(next.after, earlier.first - 1)
+    const last = next.last = next.youngest = Math.max(next.youngest, earlier.last)
+    next.unread += earlier.onDisk
+    next.unreadBytes += earlier.bytesOnDisk
+    // Finished deliveries need no gap, because nothing is read before the store has deleted them.
+    next.gaps = elsewhere.filter((one) => after < one && one <= last).sort((one, other) => one - other)
+      .map((one) => widened(null, one))
     return next
   }
 

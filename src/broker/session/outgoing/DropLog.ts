@@ -173,6 +173,14 @@ export class DropLog {
     this.congestionLogged = false
   }
 
+  /** The message was published while its subscription was denied. The alert of that denial shows the count. */
+  denied(message: Message, via: Via): void {
+    this.track(message, via, "denied")
+    this.record(message, "the access rules deny its topic to the client")
+    if (!message.topicName.isSystem) this.services.counters.deliveries_dropped_denied_total++
+    countDrop(this.services.drops, "denied")
+  }
+
   /** [MQTT5-3.3.2-5] */
   expired(message: Message, via: Via): void {
     this.track(message, via, "expired")

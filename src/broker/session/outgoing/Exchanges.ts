@@ -35,6 +35,9 @@ const automaticWindow = ({ receiveMaximum }: ClientConnection): number =>
 
 const noEntries: ReadonlyArray<InflightEntry> = []
 
+const denies = (acl: ReadAuthorizer | null, { message, route }: InflightEntry): boolean =>
+  message !== null && route !== null && acl?.allows(message, route) === false
+
 interface SendingSession extends Waiter {
   /** Returns true if the message has to wait for memory. */
   postpones(message: Message): boolean
@@ -126,12 +129,25 @@ export class Exchanges {
 
   /** Returns true if a new message with QoS 1 or 2 may go now [MQTT5-4.9.0-2]. */
   get canBegin(): boolean {
-    return this.resend.length === 0 && !this.inflight.isFull && this.hasRoom
+    return this.resend.length === 0 && this.hasRoom && this.inflight.size < this.inflight.identifiers
   }
 
   /** How many new messages may go now. */
   get room(): number {
-    return this.canBegin ? Math.min(this.window - this.outstanding, this.inflight.capacity - this.inflight.size) : 0
+    return this.canBegin ? Math.min(this.window - this.outstanding, this.inflight.identifiers - this.inflight.size) : 0
+  }
+
+  /**
+   * The exchanges that are not repeated, because the client may not read their messages now. They keep their packet
+   * identifiers, and take no room in the window.
+   */
+  get withheld(): number {
+    return this.connection === null ? 0 : Math.max(0, this.inflight.size - this.outstanding - this.resend.length)
+  }
+
+  /** The client's rights have changed, so the withheld exchanges are checked again. */
+  resumeWithheld(): void {
+    if (this.connection !== null) this.resend = this.inflight.inOrder().filter(({ sent }) => !sent)
   }
 
   private get hasRoom(): boolean {
@@ -301,11 +317,11 @@ export class Exchanges {
   sendWaiting(acl: ReadAuthorizer | null): boolean {
     const { connection, held } = this
     if (connection === null) return false
-    if (held !== null) this.sendHeld(connection, held)
+    if (held !== null) this.sendHeld(connection, held, acl)
     return this.resend.length === 0 || this.sendResend(connection, acl)
   }
 
-  private sendHeld(connection: ClientConnection, held: HeldExchanges): void {
+  private sendHeld(connection: ClientConnection, held: HeldExchanges, acl: ReadAuthorizer | null): void {
     const entries = held.takeCommitted()
     if (held.isEmpty) this.held = null
     let postponed: Array<InflightEntry> | undefined
@@ -314,7 +330,7 @@ export class Exchanges {
         this.writer.writePubrel(connection, entry.packetIdentifier, ReasonCode.Success)
       } else if (this.isWithdrawn(entry.record)) this.withdraw(entry)
       else if (entry.message !== null) {
-        if (postponed !== undefined || this.resend.length > 0 || this.services.memory.isShort) {
+        if (postponed !== undefined || this.resend.length > 0 || this.services.memory.isShort || denies(acl, entry)) {
           // Many sessions may have begun a large message before the first has written its copy.
           entry.sent = false
           this.outstanding--
@@ -340,6 +356,7 @@ export class Exchanges {
         waiting.push(entry)
         continue
       }
+      if (this.withholds(entry, acl)) continue
       const { message } = entry
       if (message !== null && (waiting.length > 0 || !this.hasRoom || this.session.postpones(message))) {
         waiting.push(entry)
@@ -348,7 +365,7 @@ export class Exchanges {
       // [MQTT5-4.3.3-7] A message that was sent once does not expire.
       entry.sent = true
       this.outstanding++
-      this.sendAgain(connection, entry, acl)
+      this.sendAgain(connection, entry)
     }
     this.resend = waiting.length === 0 ? noEntries : waiting
     return waiting.length === 0
@@ -361,16 +378,24 @@ export class Exchanges {
     if (connection === null || this.inflight.size === 0 || connection.outlet.unsentBytes > 0) return
     for (const entry of this.inflight.inOrder()) {
       if (!entry.sent || entry.sentAt > sentBefore || !entry.written || entry.batch > this.journal.committed) continue
-      this.sendAgain(connection, entry, acl)
+      if (!this.withholds(entry, acl)) this.sendAgain(connection, entry)
     }
   }
 
-  private sendAgain(connection: ClientConnection, entry: InflightEntry, acl: ReadAuthorizer | null): void {
-    if (!entry.written && this.isWithdrawn(entry.record)) return this.withdraw(entry)
-    // [MQTT5-4.8.2-5] A QoS 2 message that was sent goes to no other member of a shared group.
+  /** Returns true if the client may not read the message. It then waits, or goes back to its shared group. */
+  private withholds(entry: InflightEntry, acl: ReadAuthorizer | null): boolean {
     const { message, qos, route, written } = entry
-    const isRefused = message !== null && route !== null && acl?.refuses(message, qos, route, !written || qos < 2)
-    if (isRefused === true) return this.finish(entry)
+    if (acl === null || message === null || route === null || acl.allows(message, route)) return false
+    if (entry.sent) this.outstanding--
+    entry.sent = false
+    // [MQTT5-4.8.2-5] A QoS 2 message that was sent goes to no other member of a shared group.
+    if ((!written || qos < 2) && this.services.groups.passOn(message, route.topicFilter)) this.finish(entry)
+    else acl.noteWaiting(message, route)
+    return true
+  }
+
+  private sendAgain(connection: ClientConnection, entry: InflightEntry): void {
+    if (!entry.written && this.isWithdrawn(entry.record)) return this.withdraw(entry)
     // [MQTT5-3.2.2-11] The remote broker of a bridge may take a lower QoS than on the earlier connection.
     const maximumQoS = connection.translation?.maximumQoS ?? 2
     if (entry.qos > maximumQoS && entry.message !== null && entry.route !== null) {

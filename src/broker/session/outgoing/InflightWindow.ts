@@ -73,8 +73,13 @@ export class InflightWindow {
 
   /** Open exchanges above a lower limit stay. */
   limit(capacity: number): void {
+    this.capacity = Math.max(1, Math.min(capacity, this.identifiers))
+  }
+
+  /** The highest number of exchanges for which there are packet identifiers. */
+  get identifiers(): number {
     const { first, last } = this
-    this.capacity = Math.max(1, Math.min(capacity, first === 1 && last === 65_535 ? last : (last - first) >> 1))
+    return first === 1 && last === 65_535 ? last : (last - first) >> 1
   }
 
   /**
@@ -92,13 +97,9 @@ export class InflightWindow {
     return this.nextOrder - 1 - this.size
   }
 
-  get isFull(): boolean {
-    return this.size >= this.capacity
-  }
-
   /**
    * Opens an exchange under an identifier that is not in use [MQTT-2.3.1-4] [MQTT5-2.2.1-4]. The caller must first
-   * check `isFull`.
+   * check that there are fewer exchanges than `identifiers`.
    */
   open(message: Message, route: Route | null, qos: 1 | 2, retain: boolean, now: number): InflightEntry {
     if (this.size * 4 >= this.slots.length * 3) this.grow()

@@ -32,17 +32,27 @@ import { dropAbove, evictStored, maySpill, spillAbsent, spillBurst, usageOf } fr
 import { Exchanges } from "./Exchanges.ts"
 import type { InflightWindow } from "./InflightWindow.ts"
 import { costOf, littleBytes, type MemoryHolder, type MemoryUsage, partOf, sizeOf } from "./MemoryHolder.ts"
-import { OutgoingQueue, type QueuedDelivery } from "./OutgoingQueue.ts"
+import { OutgoingQueue, positionOf, type QueuedDelivery } from "./OutgoingQueue.ts"
 import { PacketWriter, wouldCutOff } from "./PacketWriter.ts"
 import { isPresent, mayGrow, type QueueClient, type QueueLoad, storedCapacityOf } from "./queueCapacity.ts"
 import type { QueuedMemory } from "./QueuedMemory.ts"
 import { type DrawingParts, RetainedDeliveries } from "./RetainedDeliveries.ts"
 import { nextInOrder, orderOf, positionFor } from "./TopicOrder.ts"
+import { WithheldMessages } from "./WithheldMessages.ts"
 
 /** Size in bytes of the objects of a sub-queue in the queue of a shared group. */
 const subQueueOverhead = 3 * 1024
 /** Fewer sent bytes belong to the cost of a connection. So most clients need no entry in the memory. */
 const listedFrom = 4 * 1024
+
+/**
+ * After a restart the session expects the open exchanges before all queued messages in the store. Messages that pass
+ * withheld ones break this order. So they get the upper half of the packet identifiers, and a restored session uses the
+ * lower half until it has read its backlog. Otherwise a client could take a new QoS 2 message for a repeated one.
+ */
+const lowerIdentifiers = [1, 32_767] as const
+const upperIdentifiers = [32_768, 65_535] as const
+const allIdentifiers = [1, 65_535] as const
 
 const isRecorded = (delivery: QueuedDelivery): delivery is RecordedDelivery => delivery.record !== null
 
@@ -51,6 +61,7 @@ interface Recipient extends QueueClient, ReadingSession, Subscriber, Waiter {
   /** True for a sub-queue in the queue of a shared group. It has no client, so it continues no exchange. */
   readonly isSubQueue?: true
   readonly audience?: Audience
+  readonly inbox?: { readonly sequences: ReadonlyArray<number> }
 }
 
 /** It has 18 fields. With a 19th, Bun needs more memory for each client. */
@@ -64,7 +75,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
   /** Messages that are on disk and not in memory. Null: there are none. */
   backlog: Backlog | null = null
   connection: ClientConnection | null = null
-  /** Checks each message. It is set while there may be messages that the client may not read. */
+  /** Checks each message. It is set while there may be messages that the client may not read. See `authorize`. */
   acl: ReadAuthorizer | null = null
   readonly services: SessionServices
   readonly session: Recipient
@@ -104,6 +115,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     this.queue = new OutgoingQueue(capacity, whenFull, maxBytes, services.memory)
     if (session.isSubQueue === true) this.list()
     if (stored === 0) return
+    this.useIdentifiers(lowerIdentifiers)
     this.queue.allowRestored(stored, this.queuedBytes)
     this.settle()
   }
@@ -120,23 +132,32 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     return this.exchanges.inflight
   }
 
-  /** The number of messages for the client: in the queue, in flight and on disk. */
+  /** The number of messages for the client: in the queue, in flight, on disk and withheld. */
   get pending(): number {
-    return this.queue.size + this.inflight.size + (this.backlog?.size ?? 0)
+    return this.queue.size + this.inflight.size + (this.backlog?.size ?? 0) + (this.withheld?.size ?? 0)
   }
 
   /** The messages with QoS 1 or 2 that the client still has to get. It reads the whole queue, so it is for its end. */
   countPromised(): number {
-    const { backlog, inflight, queue, services: { scheduler: { now } } } = this
+    const { backlog, inflight, services: { scheduler: { now } } } = this
     const isPending = ({ message, record }: Pick<QueuedDelivery, "record"> & { readonly message: Message | null }) =>
       message !== null && !message.topicName.isSystem && !message.isExpired(now) && record?.recorded.withdrawn !== true
-    const queued = queue.toArray().filter(({ message, route }) => message.qos > 0 && route.qos > 0)
-    return [...queued, ...inflight.unordered()].filter(isPending).length + (backlog?.size ?? 0) - (backlog?.excess ?? 0)
+    const queued = this.queuedInMemory().filter(({ message, route }) => message.qos > 0 && route.qos > 0)
+    return [...queued, ...inflight.unordered()].filter(isPending).length + this.onDisk.messages - (backlog?.excess ?? 0)
   }
 
   /** The messages that are on disk and not in memory. */
   get onDisk(): { readonly messages: number; readonly bytes: number } {
-    return { messages: this.backlog?.size ?? 0, bytes: this.backlog?.bytes ?? 0 }
+    const { backlog, withheld } = this
+    return {
+      messages: (backlog?.size ?? 0) + (withheld?.onDisk ?? 0),
+      bytes: (backlog?.bytes ?? 0) + (withheld?.bytesOnDisk ?? 0)
+    }
+  }
+
+  /** The oldest comes first. */
+  queuedInMemory(): ReadonlyArray<QueuedDelivery> {
+    return this.withheld?.inMemory.toArray().concat(this.queue.toArray()) ?? this.queue.toArray()
   }
 
   /** How many new messages would go at once. */
@@ -157,6 +178,9 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
 
   /** Retained messages for a new subscription wait for the next connection. */
   detach(): void {
+    // Only the rights of a client hold while it is away (lastClient.ts).
+    if (isOfClient(this.session.clientId)) this.putBack()
+    else this.authorize(null)
     this.streams?.close()
     this.streams = null
     this.connection = null
@@ -176,14 +200,15 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
   deliver(message: Message, route: Route, record: DurableDelivery | null, isNew = true): void {
     const { connection } = this
     const qos = message.qos < route.qos ? message.qos : route.qos
-    if (this.acl?.refuses(message, qos, route) === true) return this.forget(record)
+    const isWithheld = this.acl !== null && !this.acl.allows(message, route)
+    if (isWithheld && isNew && this.acl?.turnsAway(message, route) === true) return this.forget(record)
     if (qos === 0 && message.retain && (connection === null || message.payloadLength === 0)) {
       this.session.mayMiss?.(message, qos, "unconfirmed")
     }
     let followsTopic = false
     if (connection === null) {
       if (qos === 0 && !this.services.settings.queue.storeQoS0) return this.drops.offline(message, route)
-    } else if (this.awaitsLease) {
+    } else if (isWithheld || this.awaitsLease) {
       // The message waits in the queue.
     } else if (message.expiresAt !== 0 && message.isExpired(this.services.scheduler.now - expiryGraceMillis)) {
       // A move of the session can hold a message in the inbox for many seconds.
@@ -274,6 +299,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
 
   /** Drops the oldest stored messages, because the store is short of space. */
   evict(count: number): void {
+    this.putBack()
     evictStored(this, count)
     this.wake()
   }
@@ -475,6 +501,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
       if (connection.outlet.congested) return false
       const next = queue.qos0Size === 0 ? queue.peek() : nextInOrder(this)
       if (next === undefined) break
+      if (this.acl !== null && this.withholds(this.acl, next)) continue
       const { message, record, route } = next
       const first = this.retained?.before(message, route)
       if (first !== undefined) {
@@ -491,7 +518,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     }
     if (queue.order !== null && this.isLineEmpty) queue.order = null
     this.readOn()
-    if (this.backlog === null && this.acl?.settled === true) this.acl = null
+    if (this.backlog === null && this.acl?.isNeeded === false && this.withheldCount === 0) this.authorize(null)
     if (this.retained === null && this.streams === null) return false
     // The messages that wait, also those on disk, may be earlier ones of the same topics.
     if (this.backlog !== null || queue.size > 0) return false
@@ -505,7 +532,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     if (this.retained?.pump(drawing) === true) return true
     if (this.retained?.isIdle === true) this.retained = null
     return this.streams !== null && this.streams.pump(
-      drawing.mayDraw,
+      (route) => drawing.mayDraw(route) && !drawing.isPaused(route),
       (kept) => !memory.isShort || !memory.pauses(this, kept.bytes, kept.topic),
       (message, route) =>
         wouldCutOff(connection, message, route)
@@ -515,8 +542,9 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
   }
 
   private drawing(connection: ClientConnection): DrawingParts {
-    const { exchanges, memory } = this
+    const { acl, exchanges, memory } = this
     return {
+      isPaused: (route) => acl?.pauses(route) === true,
       mayDraw: (route) =>
         !connection.outlet.congested && !memory.backpressure.isPaused(this) && (route.qos === 0 || exchanges.canBegin),
       postpones: (message, route) =>
@@ -529,6 +557,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
   }
 
   private sendDrawn(message: Message, route: Route, retain: boolean): void {
+    if (this.acl?.allows(message, route) === false) return this.acl.countDenied(message, route)
     // A check reads the clock, which small messages need not pay for. `pump` lists a session that sends many of them.
     if (sizeOf(message) > listedFrom || (this.connection?.outlet.messagesSent ?? 0) % 16 === 15) {
       if (this.sentBytes + sizeOf(message) > listedFrom) this.list()
@@ -541,7 +570,6 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
   private send(message: Message, route: Route, retain: boolean, record: DurableDelivery | null): void {
     if (this.dropsExpired(message, route, record)) return
     const qos = message.qos < route.qos ? message.qos : route.qos
-    if (this.acl?.refuses(message, qos, route) === true) return this.forget(record)
     this.retained?.sent(message)
     if (qos > 0) this.exchanges.begin(message, route, retain, record)
     else if (this.connection !== null) this.writer.writeQos0(this.connection, message, route, retain)
@@ -569,6 +597,75 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
   /** Another node may have this session by now, and deliver the same messages. */
   private get awaitsLease(): boolean {
     return this.durable !== null && this.services.journal.lease.hasLapsed
+  }
+
+  // --- withheld messages (WithheldMessages.ts) ---------------------------------------------------------------------
+
+  get withheld(): WithheldMessages | null {
+    return this.acl === null ? null : this.acl.withheld
+  }
+
+  /** The messages that were due, and that the connected client may not read. */
+  get withheldCount(): number {
+    return this.acl === null ? 0 : (this.withheld?.size ?? 0) + this.exchanges.withheld
+  }
+
+  /** Replaces `acl`. With `isAsBefore`, the new one allows nothing more, so the withheld messages need not be read. */
+  authorize(next: ReadAuthorizer | null, isAsBefore = false): void {
+    const { acl, queue, withheld } = this
+    if (next !== null && acl?.hasEarly === true) {
+      const isDenied = ({ message, route }: QueuedDelivery) => next.turnsAwayEarly(acl, message, route)
+      const denied = [withheld?.inMemory, queue].flatMap((list) => list?.removeWhere(isDenied) ?? [])
+      for (const { record } of denied) this.forget(record)
+    }
+    const stay = next !== null && (isAsBefore || withheld?.areAll(({ message, route }) => !next.allows(message, route)))
+    if (stay === true) next.withheld = withheld
+    else this.putBack()
+    this.acl = next
+    if (acl !== null) this.exchanges.resumeWithheld()
+  }
+
+  /** Takes the first message out of the queue if the client may not read it. */
+  private withholds(acl: ReadAuthorizer, first: QueuedDelivery): boolean {
+    const { message, record, route } = first
+    if (acl.allows(message, route)) return false
+    if (first === this.queue.held?.first) this.queue.takeHeld()
+    else this.queue.shift()
+    if (this.dropsExpired(message, route, record)) return true
+    if (this.services.groups.passOn(message, route.topicFilter)) {
+      this.forget(record)
+      return true
+    }
+    acl.noteWaiting(message, route)
+    if (acl.withheld === null) this.useIdentifiers(upperIdentifiers)
+    acl.withheld ??= new WithheldMessages(this.memory)
+    acl.withheld.add(first, this.durable)
+    // They count as a surplus, so new messages have room and do not push them out.
+    this.queue.liftLimits()
+    return true
+  }
+
+  /** Returns the withheld messages to the front of the queue. */
+  private putBack(): void {
+    const { acl, backlog, durable, inflight, queue, services, session, withheld } = this
+    if (acl === null || withheld === null) return
+    acl.withheld = null
+    const all = withheld.inMemory.removeWhere(() => true).concat(queue.toArray())
+    queue.removeWhere(() => true)
+    for (const delivery of all.sort((one, other) => positionOf(one) - positionOf(other))) queue.append(delivery)
+    // Its index lacks the topics that return.
+    queue.order = null
+    this.useIdentifiers(backlog === null ? allIdentifiers : lowerIdentifiers)
+    if (withheld.onDisk === 0 || durable === null) return
+    const elsewhere = [...inflight.unordered()].flatMap(({ record }) =>
+      record?.session === durable.number ? record.sequence : []
+    ).concat(session.inbox?.sequences ?? [])
+    this.backlog = Backlog.withEarlier({ services, session, durable, queue, inflight, backlog }, withheld, elsewhere)
+  }
+
+  /** A bridge has a range of its own. */
+  private useIdentifiers([first, last]: readonly [number, number]): void {
+    if (this.durable !== null && isOfClient(this.session.clientId)) this.inflight.useRange(first, last)
   }
 
   // --- the store ---------------------------------------------------------------------------------------------------
@@ -603,6 +700,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     if (rest === null && backlog.isTooLarge) this.dropOldestBytes(backlog)
     if (rest === null) return this.readOn()
     this.backlog = null
+    if (this.withheld === null) this.useIdentifiers(allIdentifiers)
     for (const delivery of rest) {
       if (backlog.excess-- > 0) {
         this.forget(delivery.record)
@@ -662,19 +760,23 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
 
   get queuedMessages(): number {
     const { backlog, queue } = this
-    return backlog === null ? queue.size : queue.size + backlog.size - backlog.excess
+    return queue.size + (backlog === null ? 0 : backlog.size - backlog.excess) + (this.withheld?.size ?? 0)
   }
 
   get queuedBytes(): number {
-    return this.queue.bytes + (this.backlog?.bytes ?? 0)
+    return this.queue.bytes + (this.backlog?.bytes ?? 0) + (this.withheld?.bytes ?? 0)
   }
 
   get storedMessages(): number {
-    return this.durable === null ? 0 : this.queuedMessages - this.queue.qos0Size
+    return this.durable === null
+      ? 0
+      : this.queuedMessages - this.queue.qos0Size - (this.withheld?.inMemory.qos0Size ?? 0)
   }
 
   get storedBytes(): number {
-    return this.durable === null ? 0 : this.queuedBytes - this.queue.qos0Bytes
+    return this.durable === null
+      ? 0
+      : this.queuedBytes - this.queue.qos0Bytes - (this.withheld?.inMemory.qos0Bytes ?? 0)
   }
 
   /** Brings the ledger up to date. `pump` does this at the end of each turn. */
@@ -765,6 +867,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
       return
     }
     try {
+      if ((this.withheld?.inMemory.size ?? 0) > 0) this.putBack()
       if (this.durable !== null && this.memory.wantsReclaim) {
         this.leaveOnDisk(this.durable, 0)
         if (this.backlog !== null) this.drops.leftOnDisk(this.backlog.size)
@@ -789,6 +892,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
 
   /** The session does not need its messages any more. */
   release(): void {
+    this.putBack()
     this.streams?.close()
     this.memory.remove(this)
     this.memory.backpressure.remove(this)

@@ -19,6 +19,8 @@ export const rememberedTopics = 16_384
 export interface DrawingParts {
   /** True if the next message of this route could go at once. */
   readonly mayDraw: (route: Route) => boolean
+  /** True while the access rules deny the subscription. */
+  readonly isPaused: (route: Route) => boolean
   readonly postpones: (message: Message, route: Route) => boolean
   readonly send: (message: Message, route: Route) => void
 }
@@ -123,7 +125,7 @@ export class RetainedDeliveries {
   pump(parts: DrawingParts): boolean {
     const turn = { budget: replayPerTurn }
     for (const [topicFilter, replay] of this.byFilter) {
-      if (replay.cursor === null) continue
+      if (replay.cursor === null || parts.isPaused(replay.route)) continue
       const result = this.draw(replay, replay.cursor, parts, turn)
       if (result !== "done") return result === "more"
       this.remove(topicFilter)
@@ -132,7 +134,8 @@ export class RetainedDeliveries {
     while (this.missed !== null) {
       const replay = this.catchingUp ??= this.missed.next()
       if (replay === undefined || replay.cursor === null) break
-      const result = this.draw(replay, replay.cursor, parts, turn)
+      // A denied subscription must not hold up the values of the others.
+      const result = parts.isPaused(replay.route) ? "done" : this.draw(replay, replay.cursor, parts, turn)
       if (result !== "done") return result === "more"
       this.catchingUp = undefined
     }

@@ -34,6 +34,7 @@ interface Holder extends QueueLoad, Sender {
   readonly inflight: InflightWindow
   readonly exchanges: Exchanges
   readonly drops: DropLog
+  queuedInMemory(): ReadonlyArray<QueuedDelivery>
   drop(delivery: QueuedDelivery, setting: string): void
   noteDrop(message: Message, route: { readonly qos: number }): void
   forget(record: DurableDelivery | null): void
@@ -59,15 +60,16 @@ export const evictStored = (holder: Holder, count: number): void => {
 
 /** The memory that the holder could free, and how. `overhead` is in bytes, and cannot be freed. */
 export const usageOf = (holder: Holder, overhead: number): MemoryUsage | null => {
-  const { backlog, connection, durable, inflight, queue } = holder
-  if (queue.size + inflight.size + (backlog?.held ?? 0) + overhead === 0) return null
+  const { backlog, connection, durable, inflight } = holder
+  const queued = holder.queuedInMemory()
+  if (queued.length + inflight.size + (backlog?.held ?? 0) + overhead === 0) return null
   const usage = new MemoryUsage()
   usage.pinned = overhead
   const add = (message: Message, record: DurableDelivery | null) => {
     if (record !== null && durable !== null) usage.spillable += partOf(message)
     else usage.addDroppable(message)
   }
-  for (const { message, record } of queue.toArray()) add(message, record)
+  for (const { message, record } of queued) add(message, record)
   for (const { message, record } of backlog?.fresh ?? []) add(message, record)
   for (const { message, record } of inflight.unordered()) {
     if (message === null) continue

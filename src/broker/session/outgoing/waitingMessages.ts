@@ -66,19 +66,21 @@ const isStored = ({ durable }: Outgoing, record: DurableDelivery | null): record
   record !== null && record.session === durable?.number
 
 const storedPart = (outgoing: Outgoing, rows: ReadonlyArray<StoredDelivery>): ReadonlyArray<WaitingMessage> => {
-  const { backlog, inflight, queue, services, session } = outgoing
+  const { backlog, inflight, services, session, withheld } = outgoing
   const [first, last] = [rows[0]?.sequence ?? Infinity, rows.at(-1)?.sequence ?? 0]
   const isWanted = (record: DurableDelivery | null): record is DurableDelivery =>
     isStored(outgoing, record) && first <= record.sequence && record.sequence <= last
   const held: Array<WaitingMessage> = []
-  for (const one of queue.toArray()) if (isWanted(one.record)) held.push(inQueue("stored", one.record.sequence, one))
+  for (const one of outgoing.queuedInMemory()) {
+    if (isWanted(one.record)) held.push(inQueue("stored", one.record.sequence, one))
+  }
   for (const one of inflight.unordered()) {
     if (isWanted(one.record)) held.push(...inWindow("stored", one.record.sequence, one))
   }
   const inMemory = new Map(held.map((one) => [one.number, one]))
   backlog?.leaveFreshOnDisk()
   return rows.flatMap((row): WaitingMessage | ReadonlyArray<WaitingMessage> => {
-    if (backlog?.has(row) !== true) return inMemory.get(row.sequence) ?? []
+    if (backlog?.has(row) !== true && withheld?.has(row) !== true) return inMemory.get(row.sequence) ?? []
     const isInFlight = row.state !== DeliveryState.Queued && session.isSubQueue !== true
     if (isInFlight && row.state === DeliveryState.AwaitingPubcomp) return []
     const message = storedMessage(row, session.clientId, services)
@@ -89,7 +91,7 @@ const storedPart = (outgoing: Outgoing, rows: ReadonlyArray<StoredDelivery>): Re
 
 const memoryPart = (outgoing: Outgoing, after: number, limit: number): Part => {
   const sent = outgoing.inflight.inOrder().filter(({ order, record }) => order > after && !isStored(outgoing, record))
-  const queued = outgoing.queue.toArray().filter(({ record }) => !isStored(outgoing, record))
+  const queued = outgoing.queuedInMemory().filter(({ record }) => !isStored(outgoing, record))
   const from = firstWhere(queued, (delivery) => (numbers.get(delivery) ?? Number.MAX_SAFE_INTEGER) > after)
   const messages = [
     ...sent.flatMap((entry) => inWindow("memory", entry.order, entry)),
@@ -136,7 +138,7 @@ export const isDeletable = ({ connection }: Outgoing, { isInFlight }: WaitingMes
 
 /** The messages must have been found in this turn, in a page that the backlog counts as current. */
 export const deleteWaiting = (outgoing: Outgoing, messages: ReadonlyArray<WaitingMessage>): void => {
-  const { backlog, exchanges, queue, services: { counters, journal, memory } } = outgoing
+  const { backlog, exchanges, queue, services: { counters, journal, memory }, withheld } = outgoing
   const queued = new Set<QueuedDelivery>()
   for (const { isInFlight, message, place, qos } of messages) {
     const via = place._tag === "Disk" ? place.row : (place._tag === "Queue" ? place.delivery : place.entry).route
@@ -153,10 +155,13 @@ export const deleteWaiting = (outgoing: Outgoing, messages: ReadonlyArray<Waitin
       backlog?.outdatePages()
     } else {
       journal.done(DurableDelivery.stored(place.row))
-      backlog?.remove(place.row)
+      if (withheld?.has(place.row) === true) withheld.remove(place.row)
+      else backlog?.remove(place.row)
     }
   }
-  if (queued.size > 0) { for (const { record } of queue.removeWhere((one) => queued.has(one))) outgoing.forget(record) }
+  for (const list of queued.size > 0 ? [queue, withheld?.inMemory] : []) {
+    for (const { record } of list?.removeWhere((one) => queued.has(one)) ?? []) outgoing.forget(record)
+  }
   counters.deliveries_deleted_total += messages.length
   outgoing.settle()
   memory.backpressure.resume(outgoing)

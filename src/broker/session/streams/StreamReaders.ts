@@ -89,7 +89,7 @@ export class StreamReaders {
     return !this.isOwn(message, route) &&
       !refundExpiry(scheduler.clock.downtimes, message).isExpired(scheduler.refresh()) &&
       end - start <= maximumPacketSize &&
-      access?.allows(message, Math.min(message.qos, route.qos)) !== false
+      (access?.pauses(route) === true || access?.allows(message, route) !== false)
   }
 
   private messageOf(kept: StreamMessage): Message {

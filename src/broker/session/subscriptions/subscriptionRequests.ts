@@ -17,7 +17,9 @@ import {
 import type { SessionRow, SubscriptionRow } from "../../../store/Engine.ts"
 import { isShared, type Subscription } from "../../router/Subscription.ts"
 import { shownStream } from "../../stream/tenantStreamNames.ts"
-import { awaitedPermissions, type ClientIdentity, isSameClient, ReadAuthorizer } from "../access/ReadAuthorizer.ts"
+import { noteSubscriptions } from "../access/applyRules.ts"
+import { isSameClient } from "../access/denials.ts"
+import type { SessionOfClient } from "../access/lastClient.ts"
 import { AdministratorRequest, type Requester, type SessionCommand } from "../ClientConnection.ts"
 import { type AckingSession, sendAck } from "../life/acks.ts"
 import { expectReplay, restoreOwed } from "../life/lastValues.ts"
@@ -34,9 +36,7 @@ import {
 } from "./Subscriptions.ts"
 
 /** The session, as its requests for subscriptions see it. */
-export interface SubscribingSession extends AckingSession, SubscriptionHolder {
-  /** The client whose rights were checked for the subscriptions. */
-  readonly checkedFor: ClientIdentity | null
+export interface SubscribingSession extends AckingSession, Omit<SessionOfClient, "inCluster">, SubscriptionHolder {
   subscriptions: Subscriptions | null
 }
 
@@ -49,12 +49,11 @@ export const subscribe = (session: SubscribingSession, connection: Requester, pa
   // Another client may have taken over the session, and it may have fewer rights than this one.
   if (isByClient && connection !== client && checkedFor !== null && !isSameClient(checkedFor, connection)) return
   const subscriptions = session.subscriptions ??= new Subscriptions(session)
-  if (isByClient && packet.filtered) {
-    session.outgoing.acl = new ReadAuthorizer(connection, awaitedPermissions(connection), session, true)
-  }
   const wanted = isByClient ? packet : withStreamRequests(services, fullTopicsOf(clientId), packet)
   const grants = grantSubscriptions(services, clientId, subscriptions, wanted)
   const { granted, reasonCodes, replays } = grants
+  const wideFor = isByClient && packet.filtered ? connection : undefined
+  noteSubscriptions(session, granted.map(({ topicFilter }) => topicFilter), wideFor)
   const { packetIdentifier } = packet
   const done = { _tag: "Subscribed", connection, packetIdentifier, reasonCodes, granted, replays } as const
   if (granted.length === 0) return subscribed(session, done)
@@ -98,6 +97,7 @@ export const unsubscribe = (session: SubscribingSession, connection: Requester, 
   const reasonCodes = removeSubscriptions(session, packet.topicFilters, () => session.command(done))
   const removed = packet.topicFilters.filter((_, index) => reasonCodes[index] === ReasonCode.Success)
   record(session, "unsubscribed", connection, removed)
+  if (removed.length > 0) noteSubscriptions(session, removed)
   if (removed.some(isShared)) session.giveBack()
   const done = { _tag: "Unsubscribed", connection, packetIdentifier: packet.packetIdentifier, reasonCodes } as const
   if (!reasonCodes.includes(ReasonCode.Success)) sendAck(session, { connection, event: done, replays: [] })
@@ -134,7 +134,7 @@ export const addRoutes = (session: SessionView, subscriptions: ReadonlyArray<Sub
  * Returns a reason code for each filter. `removed` is called when the router has removed the subscriptions that
  * existed.
  */
-export const removeSubscriptions = (
+const removeSubscriptions = (
   session: SessionView,
   topicFilters: ReadonlyArray<string>,
   removed: () => void
