@@ -5,6 +5,7 @@ import { Effect } from "effect"
 import { defaultSettings } from "../../../src/app/settings/catalog.ts"
 import type { AuthRedisSettings } from "../../../src/config/sections/authenticators/redis.ts"
 import type { Settings } from "../../../src/config/Settings.ts"
+import { allowedFilters } from "../../support/allowedFilters.ts"
 import { type InnerBroker, startInnerBrokerWithoutStore } from "../../support/innerBroker.ts"
 import { missingRedis, RedisServer } from "../../support/RedisServer.ts"
 
@@ -77,7 +78,7 @@ describe("users and rules in Redis", () => {
     assert.deepStrictEqual(await subscribed(client, "later"), [1])
   })
 
-  it("after a reload subscriptions go that are denied now; where nobody responds they stay", async () => {
+  it("after a reload denied subscriptions are withheld; where nobody responds they stay", async () => {
     const broker = await start()
     const client = await broker.connect(5, as("bob"))
     assert.deepStrictEqual(await subscribed(client, "in", "own/bob/#"), [1, 1])
@@ -87,12 +88,11 @@ describe("users and rules in Redis", () => {
     }
     await Effect.runPromise(broker.broker.reloadRules())
     await told("subscription withheld: denied now")
-    assert.isDefined(broker.session("c1").subscriptions?.get("own/bob/#"))
-    assert.isUndefined(broker.session("c1").subscriptions?.get("in"))
+    assert.deepStrictEqual(allowedFilters(broker.session("c1")), ["own/bob/#"])
     await server().kill()
     await Effect.runPromise(broker.broker.reloadRules())
     await told("access rules not fetched again, the former ones stay").finally(() => server().resume())
-    assert.isDefined(broker.session("c1").subscriptions?.get("own/bob/#"))
+    assert.deepStrictEqual(allowedFilters(broker.session("c1")), ["own/bob/#"])
   })
 
   it("a database that is away: the broker starts, nobody comes in; once it is there they do", async () => {

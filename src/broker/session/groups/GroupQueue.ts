@@ -635,7 +635,7 @@ class Refusals implements Keeper {
     // The session drops it and reports why [MQTT5-3.1.2-25].
     if (reader !== undefined) return reader.subscriber.deliver(message, reader.route)
     const missing = members.list.filter(({ route }) => noteMissed(route, message))
-    if (missing.length > 0) counters.deliveries_dropped_denied_total++
+    if (missing.length > 0) return this.queue.subQueues.main.outgoing.drops.denied(message, this.queue.route)
     const fields = { topic_filter: key, topic: message.topic }
     trackRefusal(observers, this.queue.subQueues.main, message, this.queue.route, "denied")
     log.about(key, "info", "message dropped: no member of the shared group may read it", fields, operatorForbids)
