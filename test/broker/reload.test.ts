@@ -79,7 +79,7 @@ describe("a reload of the rules", () => {
     }
   )
 
-  it('when_revoked = "disconnect": who loses a subscription loses its connection, 0x87; the others stay', async () => {
+  it('when_revoked = "disconnect": a denied subscription ends the connection, 0x87; the others stay', async () => {
     const broker = await start(all, (settings) => ({
       ...settings,
       authorization: { ...settings.authorization, whenRevoked: "disconnect" }

@@ -21,23 +21,21 @@ export type RuleSourceInForce = RuleFile | RuleSet | RoleSource | AskedSource | 
 /** The rules for one client. */
 export type RulesInForce = ClientRules | RoleRules | AskedRules | FetchedRules | Unasked
 
-/** Stands for a source that is not asked, and gives the same result to each question. */
+/** Stands for a source that is not asked, so each of its results is `awaited`. */
 export class Unasked {
   readonly conditional = false
   readonly file: string
-  private readonly result: Decision | undefined
 
-  constructor(file: string, result: Decision | undefined) {
+  constructor(file: string) {
     this.file = file
-    this.result = result
   }
 
-  publish(): Decision | undefined {
-    return this.result
+  publish(): Decision {
+    return awaited
   }
 
-  subscribe(): Decision | undefined {
-    return this.result
+  subscribe(): Decision {
+    return awaited
   }
 }
 
@@ -106,12 +104,9 @@ export class Authorization {
    */
   knownRulesFor(subject: Subject, hasOnlyNames: boolean): ReadonlyArray<RulesInForce> {
     return this.inOrder(subject, (set) => {
-      if (set instanceof FetchedSource) {
-        const last = set.last(subject)
-        return last === undefined || "allowed" in last ? new Unasked(set.file, last) : last
-      }
+      if (set instanceof FetchedSource) return set.last(subject) ?? new Unasked(set.file)
       const isKnown = "for" in set && !(hasOnlyNames && set instanceof RuleSet && set.needsConnection)
-      return isKnown ? set.for(subject) : new Unasked(set.file, awaited)
+      return isKnown ? set.for(subject) : new Unasked(set.file)
     })
   }
 

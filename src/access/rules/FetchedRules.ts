@@ -74,10 +74,11 @@ export class FetchedSource {
     return new FetchedRules(this, subject)
   }
 
-  /** Returns what the last fetch has given, or `awaited`. It begins no fetch. */
-  last(subject: Subject): Known["result"] {
+  /** Returns the rules of the last fetch, or undefined if there are none. It begins no fetch. */
+  last(subject: Subject): ClientRules | undefined {
     const found = this.options.known.get(subject)
-    return found?.by === this ? found.result : awaited
+    const result = found?.by === this ? found.result : undefined
+    return result === undefined || "allowed" in result ? undefined : result
   }
 
   /** Returns undefined if the rules have to be fetched. */

@@ -11,8 +11,7 @@ import {
   textFlag
 } from "../../base/terminal/flags.ts"
 import { plain } from "../../base/terminal/render.ts"
-import { clientId } from "../clients/ctl.ts"
-import { withheldText } from "../clients/ctl.ts"
+import { clientId, withheldText } from "../clients/ctl.ts"
 import { ask, askAndPrint, askForPage, inHelp, print } from "../ctl/subcommand.ts"
 
 const list = Command.make("list", {

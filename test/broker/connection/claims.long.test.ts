@@ -56,7 +56,7 @@ it("a claim may be a number that no double holds", async () => {
   ])
 })
 
-it("a session that resumes with other claims loses the subscriptions and messages of the former ones", async () => {
+it("a session that resumes with other claims gets no message that only the former ones allow", async () => {
   const durable = await startDurable()
   const first = await durable.durable(5, "c", await login("c", { sites: ["a", "b"] }))
   for (const filter of ["a/#", "b/#"]) await first.subscribe(filter, 1)

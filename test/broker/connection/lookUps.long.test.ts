@@ -5,6 +5,7 @@ import { Attribute, Change, Client } from "ldapts"
 import { afterAll, assert, beforeAll, describe, it, type TestContext } from "vitest"
 import { defaultSettings } from "../../../src/app/settings/catalog.ts"
 import { TestServer } from "../../access/http/TestServer.ts"
+import { allowedFilters } from "../../support/allowedFilters.ts"
 import { onlyIf } from "../../support/applicable.ts"
 import { eventually } from "../../support/eventually.ts"
 import { fromToml } from "../../support/fromToml.ts"
@@ -31,10 +32,9 @@ const as = (username: string) => ({ clientId: username, username, password: Buff
 const expectRevoked = async (client: TestClient) =>
   assert.strictEqual((await client.receive("disconnect")).reasonCode, 0x87)
 
-const filtersOf = (broker: InnerBroker) =>
-  [...broker.session("stays").subscriptions?.values() ?? []].map(({ topicFilter }) => topicFilter).sort()
+const filtersOf = (broker: InnerBroker) => (allowedFilters(broker.session("stays")) ?? []).toSorted()
 
-const untilOnlyA = (broker: InnerBroker) => eventually("only a is left", () => filtersOf(broker).join() === "a")
+const untilOnlyA = (broker: InnerBroker) => eventually("only a is allowed", () => filtersOf(broker).join() === "a")
 
 const untilLogged = (broker: InnerBroker, text: string) =>
   eventually(text, () => broker.lines.some((line) => line.includes(text)))

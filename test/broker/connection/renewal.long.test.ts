@@ -118,7 +118,7 @@ it("a wider token ends the filtering by Mosquitto's file", async () => {
   }
 })
 
-it('a lost subscription ends the connection with when_revoked = "disconnect"', async () => {
+it('a denied subscription ends the connection with when_revoked = "disconnect"', async () => {
   const client = await (await start(withTokens({}, { whenRevoked: "disconnect" }))).connectWith({ sites: "a" })
   await client.subscribe("a/#")
   client.send(authWith(await tokenWith({ sites: "b" })))

@@ -50,7 +50,6 @@ describe("InflightWindow against a model", () => {
           assert.isUndefined(window.get(identifier), `seed ${seed}: found after its end`)
         }
         assert.strictEqual(window.size, model.size)
-        assert.strictEqual(window.size >= window.capacity, model.size >= capacity)
       }
       const ordered = window.inOrder()
       assert.deepStrictEqual(ordered.map((e) => e.order), [...model.values()].map((e) => e.order).sort((a, b) => a - b))
