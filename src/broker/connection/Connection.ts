@@ -306,7 +306,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     if (this.isHeld) this.idle.lastReceivedAt = this.scheduler.now
     if (this.incoming?.release() === false) {
       const reason = this.incoming.isUndecided
-        ? "a plugin has no result for a message"
+        ? "a source of access rules or a plugin has no result for a message"
         : this.services.journal.admission.takesMessages
         ? "a queue or the store of another node has no room for a message"
         : "the store takes no changes"

@@ -18,6 +18,6 @@ export interface PublishResult {
   readonly isRepeated: boolean
   /** The quota or limit that refused the message. Messages of other owners may still pass. */
   readonly quota?: string
-  /** A plugin had no result. The message must get no acknowledgement that hides this. */
+  /** A plugin or a source of access rules had no result. The message must get no acknowledgement that hides this. */
   readonly isUndecided?: true
 }

@@ -46,7 +46,8 @@ export const refusedWith = (reasonCode: number, denied?: Decision): PublishResul
   receivers: 0,
   wait: noWait,
   denied,
-  isRepeated: false
+  isRepeated: false,
+  ...denied?.sourceFailed && { isUndecided: true }
 })
 
 /**

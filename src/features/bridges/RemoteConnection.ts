@@ -210,7 +210,8 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
       this.takeEvents()
       if (this.incoming?.isUndecided === true) {
         // The remote broker sends the message again after the back-off.
-        return this.reject("a plugin has no result for a message", ReasonCode.ImplementationSpecificError)
+        const reason = "a source of access rules or a plugin has no result for a message"
+        return this.reject(reason, ReasonCode.ImplementationSpecificError)
       }
       if (!this.isDeferring && this.incoming?.release() === false) this.defer()
       isAllRead = takeFrames(this, this.scheduler)

@@ -211,7 +211,9 @@ class Publishing implements Task {
       const bytes = unmountedSize(this.mount.mountpoint, message)
       this.node.ledger.traffic.received(subject.tenant, message.payloadLength, bytes)
     }
-    const explanation = isUndecided ? "a plugin that checks the message has no result" : explanations[reasonCode]
+    const explanation = isUndecided
+      ? `${denied === undefined ? "a plugin" : "a source of access rules"} that checks the message has no result`
+      : explanations[reasonCode]
     this.results[index] = { reasonCode, receivers, message: explanation ?? "" }
     if (--this.waiting > 0) return
     if (this.permissions !== undefined) {

@@ -166,6 +166,22 @@ describe("access rules of an HTTP service", () => {
     }
   })
 
+  it.each([1, 2] as const)("no response: MQTT 3 gets no acknowledgement, and can repeat QoS %i", async (qos) => {
+    const { broker, server } = await start()
+    const reader = await broker.connect(5, { username: "u" })
+    await reader.subscribe("t")
+    const login = { username: "u", clientId: "sensor", clean: false }
+    const first = await broker.connect(4, login)
+    server.reply = () => ({ status: 503 })
+    first.send(publishOf("t", qos, 1))
+    await first.expectClosed()
+    server.reply = () => ({})
+    const second = await broker.connect(4, login)
+    second.send({ ...publishOf("t", qos, 1), dup: true })
+    await second.receive(qos === 1 ? "puback" : "pubrec")
+    await reader.receive("publish", { topic: "t" })
+  })
+
   it("a client that sends and goes: what it sent counts once the response is there; one that is cut off is asked about no more", async () => {
     const { broker, server } = await start()
     const watcher = await broker.connect(5, { username: "w" })

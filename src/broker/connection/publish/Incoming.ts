@@ -65,7 +65,7 @@ export class Incoming implements PublishHandler, RateOwner {
   farewell: Uint8Array | null = null
   /** The client has repeated a refused QoS 2 message, and has not sent PUBREL for it. */
   repeatsRefused = false
-  /** True if the message in `refused` got no result from a plugin. */
+  /** True if the message in `refused` got no result from a plugin or a source of access rules. */
   isUndecided = false
   /** Refused QoS 2 messages without PUBREL. */
   private refusals = 0
@@ -497,7 +497,7 @@ export class Incoming implements PublishHandler, RateOwner {
   }
 
   /** Throws if `authorization.deny_action` ends the connection. */
-  private deny({ topic }: Message, { by }: Decision): void {
+  private deny({ qos, topic }: Message, { by, sourceFailed }: Decision): void {
     const { counters, log, settings } = this.services
     counters.messages_denied_total++
     const asked = unmountedTopic(this.mountpoint, topic)
@@ -508,6 +508,8 @@ export class Incoming implements PublishHandler, RateOwner {
       by
     }, accessDenied)
     log.history.record(this.owner.sessionId, { event: "publish_denied", topic: asked, by })
+    // The remote broker of a bridge sends this message again.
+    if (this.isOfBridge && sourceFailed === true && qos > 0) return
     if (this.owner.onDenied !== undefined) return this.owner.onDenied()
     if (settings.authorization.denyAction === "ignore") return
     throw new ProtocolError(ReasonCode.NotAuthorized, "authorization.deny_action", "not authorized to publish this")
@@ -598,8 +600,6 @@ export class Incoming implements PublishHandler, RateOwner {
     // A bridge reports the other refusals itself.
     const reason = result === aboveRate
       ? "their publisher was above its rate"
-      : result.denied?.sourceFailed === true
-      ? `the access rules had no result (${result.denied.by})`
       : result.denied !== undefined && !isStranger(this.owner.subject)
       ? `an access rule denied them (${result.denied.by})`
       : result.reasonCode === ReasonCode.TopicNameInvalid && !this.isOfBridge
