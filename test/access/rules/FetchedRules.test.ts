@@ -6,7 +6,7 @@ import { awaited } from "../../../src/access/rules/AskedRules.ts"
 import { Authorization, type InForce } from "../../../src/access/rules/Authorization.ts"
 import { FetchedSource, type FetchedSourceOptions, type KnownRules } from "../../../src/access/rules/FetchedRules.ts"
 import { rulesOfRows } from "../../../src/access/backends/rulesOfRows.ts"
-import { Permissions } from "../../../src/access/rules/Permissions.ts"
+import { KnownPermissions, Permissions } from "../../../src/access/rules/Permissions.ts"
 import { nobodyKnown, type RuleFile, type Subject } from "../../../src/access/rules/Rule.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
 import { EventLog } from "../../../src/metrics/EventLog.ts"
@@ -163,6 +163,15 @@ describe("FetchedRules", () => {
       database.failure = undefined
       assert.strictEqual(yield* publish(permissions, "a"), "allow, fetched")
       assert.deepStrictEqual(database.lines, ["access rules not fetched: postgres: away"])
+    }))
+
+  it.live("that could not be fetched leave the rights of an absent client open", () =>
+    Effect.gen(function* () {
+      const database = new Database({ onFailure: "ignore" })
+      database.failure = "postgres: away"
+      const subject = nobodyKnown("c")
+      yield* publish(new Permissions(database.inForce, subject, 8), "a")
+      assert.strictEqual(new KnownPermissions(database.inForce, subject).subscribe("a", 1), awaited)
     }))
 
   it.live('"ignore": the next source is asked; a defect is a failure too', () =>

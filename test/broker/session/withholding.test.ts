@@ -16,6 +16,7 @@ import { publishMany } from "../../product/state/publishMany.ts"
 import { adminCall } from "../../support/adminCall.ts"
 import { DurableBroker } from "../../support/durableBroker.ts"
 import { eventually } from "../../support/eventually.ts"
+import { fromToml } from "../../support/fromToml.ts"
 import { jumpClock } from "../../support/jumpClock.ts"
 import type { TestClient } from "../../support/TestClient.ts"
 
@@ -245,6 +246,79 @@ describe("a denied subscription", () => {
     await setRules(`{deny, all, subscribe, [{eq, "#"}]}.\n${open}`)
     await publish("plant/1", ["x"])
     await client.expectNothing()
+  })
+
+  it("stays with its queue if the client subscribes again and is refused", async () => {
+    await start()
+    await subscribeAndLeave(["a"])
+    await publish("a", ["before"])
+    await setRules(denying("a"))
+    const client = await node.durable(4, "s")
+    client.send({ cmd: "subscribe", messageId: 1, subscriptions: [{ topic: "a", qos: 1 }] })
+    await client.receive("suback", { granted: [0x80] })
+    await setRules(open)
+    await publish("a", ["after"])
+    await expectAll(client, ["before", "after"])
+  })
+
+  it("of a stream pauses at its position, also through a restart, and misses nothing", async () => {
+    await start((settings) => ({ ...settings, streams: fromToml(`streams.all.filters = ["a"]`)(settings).settings.streams }))
+    const first = await node.durable(5, "s")
+    await first.subscribe("$s/earliest/a", 1)
+    await publish("a", ["before"])
+    await expectAll(first, ["before"])
+    await setRules(denying("a"))
+    await publish("a", ["during"])
+    await first.expectNothing()
+    await leave(first)
+    await node.restart()
+    const client = await node.durable(5, "s")
+    await publish("a", ["after the restart"])
+    await client.expectNothing()
+    await setRules(open)
+    await expectAll(client, ["during", "after the restart"])
+  })
+
+  it.each([1, 2, 3])("delivers each topic completely and in order after random steps (seed %i)", async (seed) => {
+    let state = seed * 2_654_435_761 >>> 0
+    const random = (below: number) => ((state = (state * 1_664_525 + 1_013_904_223) >>> 0) >>> 8) % below
+    await start((settings) => ({ ...settings, authentication: { ...settings.authentication, links: ["users"] } }))
+    const login = { username: "ann", password: Buffer.from("a long password") }
+    await adminCall(node, "POST", "/api/v1/users", { name: "ann", password: "a long password" })
+    await subscribeAndLeave(["a", "b", "c"], 1, login)
+    const topics = ["a", "b", "c"].map((name) => ({ name, isDenied: false, sent: 0, got: 0 }))
+    const resume = () => node.durable(5, "s", { ...login, properties: { receiveMaximum: 1 + random(40) } })
+    const take = async (client: TestClient) => {
+      const packet = await client.receive("publish")
+      const topic = topics.find(({ name }) => name === packet.topic)!
+      // A message comes again if its acknowledgement was lost.
+      expect(Number(packet.payload)).toBeLessThanOrEqual(topic.got)
+      if (Number(packet.payload) === topic.got) topic.got++
+      client.send({ cmd: "puback", messageId: packet.messageId })
+    }
+    const isDue = () => topics.some(({ got, isDenied, sent }) => !isDenied && got < sent)
+    let client: TestClient | undefined
+    for (let step = 0; step < 40; step++) {
+      const [kind, topic, count] = [random(12), topics[random(3)]!, 1 + random(300)]
+      if (kind < 4) {
+        await publish(topic.name, topic.isDenied ? ["missed"] : numbered("", count, topic.sent), 1, login)
+        if (!topic.isDenied) topic.sent += count
+      } else if (kind < 7) {
+        topic.isDenied = !topic.isDenied
+        await setRules(topics.map(({ isDenied, name }) => isDenied ? denying(name).replace(open, "") : "").join("") + open)
+      } else if (kind < 10) {
+        client ??= await resume()
+        for (let left = count; left > 0 && isDue(); left--) await take(client)
+      } else {
+        client?.drop()
+        client = undefined
+        await (kind === 10 ? eventually("the client has left", () => !session().connected) : node.crash())
+      }
+    }
+    for (const topic of topics) topic.isDenied = false
+    await setRules(open)
+    client ??= await resume()
+    while (isDue()) await take(client)
   })
 
   it("with many others is checked in several turns", async () => {

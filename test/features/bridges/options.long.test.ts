@@ -89,4 +89,24 @@ topics = [{ filter = "out" }, { filter = "in/#", direction = "in" }]`)
     await near.client.receive("publish", { topic: "in/bell" })
     expect(shown(near.broker)).toMatch(/"denied": ?1\b/)
   })
+
+  it("forwards again by itself when a denial of its user ends", async () => {
+    const far = await started("")
+    await far.client.subscribe("out", 0)
+    const near = await started(`
+[authorization]
+sources = ["built_in"]
+no_match = "allow"
+[bridges.far]
+addresses = ["mqtt://127.0.0.1:${far.broker.port}"]
+user = "neighbour"
+topics = [{ filter = "out" }]`)
+    await near.client.publish("out", "before", { qos: 1 })
+    await far.client.receive("publish", { payload: "before" })
+    near.broker.ctl("acl", "add", "deny", "subscribe", "out", "--user", "neighbour")
+    await near.client.publish("out", "during", { qos: 1 })
+    near.broker.ctl("acl", "remove", "1")
+    await near.client.publish("out", "after", { qos: 1 })
+    await far.client.receive("publish", { payload: "after" })
+  })
 })
