@@ -262,7 +262,10 @@ describe("a denied subscription", () => {
   })
 
   it("of a stream pauses at its position, also through a restart, and misses nothing", async () => {
-    await start((settings) => ({ ...settings, streams: fromToml(`streams.all.filters = ["a"]`)(settings).settings.streams }))
+    await start((settings) => ({
+      ...settings,
+      streams: fromToml(`streams.all.filters = ["a"]`)(settings).settings.streams
+    }))
     const first = await node.durable(5, "s")
     await first.subscribe("$s/earliest/a", 1)
     await publish("a", ["before"])
@@ -305,7 +308,9 @@ describe("a denied subscription", () => {
         if (!topic.isDenied) topic.sent += count
       } else if (kind < 7) {
         topic.isDenied = !topic.isDenied
-        await setRules(topics.map(({ isDenied, name }) => isDenied ? denying(name).replace(open, "") : "").join("") + open)
+        await setRules(
+          topics.map(({ isDenied, name }) => isDenied ? denying(name).replace(open, "") : "").join("") + open
+        )
       } else if (kind < 10) {
         client ??= await resume()
         for (let left = count; left > 0 && isDue(); left--) await take(client)

@@ -115,7 +115,7 @@ for (const [where, own] of [["in a thread", []], ["in process", [inProcess("gate
         assert.deepStrictEqual([...(await good.receive("suback", { messageId })).granted], [1, 0x87])
       }))
 
-    it("decides what a client keeps of a session that it takes from another user", () =>
+    it("decides what a client gets of a session that it takes from another user", () =>
       withPlugins({
         files: {
           "gate.js": `export default { api: 1, hooks: { onSubscribe: ({ topicFilter, userName }) =>
@@ -142,9 +142,10 @@ for (const [where, own] of [["in a thread", []], ["in process", [inProcess("gate
         const guest = await at.connect(4, session)
         assert.isTrue(guest.connack.sessionPresent)
         for (const topic of ["private/new", "public/2"]) await publisher.publish(topic, "", { qos: 1 })
-        assert.deepStrictEqual((await guest.receivePublishes(2)).map(({ topic }) => topic), ["public/1", "public/2"])
+        for (const topic of ["public/1", "public/2"]) await guest.acknowledge(await guest.receive("publish", { topic }))
         await guest.expectNothing()
-        assert.strictEqual(at.session("kept").subscriptions?.size, 200)
+        await guest.disconnect()
+        await (await asAnn()).receive("publish", { topic: "private/waits" })
       }))
   })
 }

@@ -176,13 +176,17 @@ const cases: Record<LossReason, Record<string, () => Promise<ReadonlyArray<strin
     }
   },
   denied: {
-    "when its client returns": async () => {
+    "while its client is away": async () => {
       const node = await start(`authorization.sources = [{ type = "built_in" }]`)
       await sleeper(node)
-      const id = await send(node)
       await adminCall(node, "POST", "/api/v1/rules", { rule: { effect: "deny", client: "gate", topics: ["t"] } })
-      await (await node.connect(5, durable("gate"))).expectNothing()
-      return finalRows(node, id)
+      // A message of the same millisecond counts as older than the denial.
+      const { services: { scheduler }, sessions } = node.broker
+      await eventually(
+        "the denial holds",
+        () => (sessions.get("gate")?.lazyOutgoing?.acl?.madeAt ?? Infinity) < scheduler.refresh()
+      )
+      return finalRows(node, await send(node))
     }
   },
   session_ended: {
