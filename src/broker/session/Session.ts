@@ -331,7 +331,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
 
   private takeMessages(most = Infinity): void {
     if (this.inbox.messageCount === 0 || most === 0 || this.movedMessages?.holdsInbox === true) return
-    if (this.checkedUnder !== this.services.rules.authorization.serial) followRules(this)
+    if (this.checkedUnder !== this.services.rules.authorization.serial && !followRules(this)) return
     this.inbox.deliverTo(this.outgoing, most)
     const { crowded } = this.services.router
     if (this.inbox.messageCount > 0) this.wake()

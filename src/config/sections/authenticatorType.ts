@@ -24,6 +24,11 @@ interface Declaration<F extends Fields, HasRules extends boolean> {
   readonly hasRules?: HasRules
   /** Set if the removal of a device can revoke what this type checks. */
   readonly checks?: "stored_user" | "client_certificate"
+  /**
+   * Set if a login has no rights besides those of its names, so that the broker knows the rights of an absent client.
+   * With "names_and_superuser", the authenticator also knows at once whether a name is that of a superuser.
+   */
+  readonly rightsFrom?: "names" | "names_and_superuser"
   /** Tells the operator how to revoke the login of a stolen device. The default is for a back end. */
   readonly howToRevoke?: string
 }

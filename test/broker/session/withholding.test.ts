@@ -201,7 +201,8 @@ describe("a denied subscription", () => {
     await start((settings) => ({ ...settings, authentication: { ...settings.authentication, links: ["users"] } }))
     const login = { username: "ann", password: Buffer.from("a long password") }
     await adminCall(node, "POST", "/api/v1/users", { name: "ann", password: "a long password" })
-    await subscribeAndLeave(["a"], 1, login)
+    // The check of so many subscriptions takes several turns.
+    await subscribeAndLeave([...numbered("other/", 200), "a"], 1, login)
     await publish("a", ["before"], 1, login)
     await setRules(denying("a", `{user, "ann"}`))
     await publish("a", ["during"], 1, login)

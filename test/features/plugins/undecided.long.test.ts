@@ -104,8 +104,8 @@ describe("a hook that fails", () => {
         at.session("kept").checkedFor = null
         breakOnly("onSubscribe")
         await expectUnavailable(at, "kept")
-        assert.isFalse(at.session("kept").connected)
-        assert.isFinite(at.session("kept").expiresAt)
+        assert.strictEqual(at.session("kept").connected, isOnline)
+        assert.strictEqual(Number.isFinite(at.session("kept").expiresAt), !isOnline)
         breakOnly()
         await (await at.connect(4, session)).receive("publish", { payload: "waits" })
       })

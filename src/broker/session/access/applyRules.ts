@@ -26,6 +26,7 @@ export interface CheckedSession extends SessionOfClient {
 }
 
 const resumed = "the session was resumed"
+const restored = "the session was restored"
 const lookedUp = "the access rules were looked up again"
 const askedAgain = "the source of the access rules was asked again"
 
@@ -33,9 +34,9 @@ const askedAgain = "the source of the access rules was asked again"
 type Occasion =
   | "the rules have changed"
   | "the token was renewed"
-  | "the session was restored"
   | typeof askedAgain
   | typeof lookedUp
+  | typeof restored
   | typeof resumed
 
 /** True if the session has nothing that the access rules could deny to a client. */
@@ -104,13 +105,17 @@ export const applyLookedUpRules = (session: CheckedSession, done: () => void): v
 
 /**
  * The session is about to take messages, and was last checked under other rules. An authorizer must be current for
- * that. So must a session without a client, which the start of a node does not check.
+ * that. So must a session without a client, which the start of a node does not check. Returns false if the
+ * messages have to wait in the inbox, because that first check takes more turns.
  */
-export const followRules = (session: CheckedSession): void => {
+export const followRules = (session: CheckedSession): boolean => {
   const isWaiting = session.client === null && session.isOfClient
-  if (!(isWaiting || aclOf(session) !== null) || running.has(session)) return
-  if (session.checkedUnder === 0) run(session, "the session was restored")
-  else applyChangedRules(session, "the rules have changed")
+  if ((isWaiting || aclOf(session) !== null) && !running.has(session)) {
+    if (session.checkedUnder === 0) run(session, restored)
+    else applyChangedRules(session, "the rules have changed")
+  }
+  const check = running.get(session)
+  return !(isWaiting && check?.why === restored && check.client.hasOnlyNames && !session.isLeaving)
 }
 
 /** The session of an absent client has got another user, to whom the denials of the former one do not apply. */
@@ -198,7 +203,7 @@ const apply = (session: CheckedSession, check: Check, findings: Findings): boole
   const isAsBefore = checkedUnder === rules.authorization.serial && checkedFor !== null &&
     isSameClient(checkedFor, client)
   // The rules of a restored session have been in force since the start.
-  const at = why === "the session was restored" ? startedAt : scheduler.now
+  const at = why === restored ? startedAt : scheduler.now
   const denials = new Map<string, Denial>()
   let isNew = false
   for (const [topicFilter, verdict] of verdicts) {

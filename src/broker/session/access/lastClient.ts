@@ -3,6 +3,7 @@
 // only if no login brings rights that the broker cannot look up. Otherwise the session queues all its messages, and
 // they are checked when a client resumes it.
 import { nobodyKnown, type Subject } from "../../../access/rules/Rule.ts"
+import { authenticatorDeclarations } from "../../../config/sections/authentication.ts"
 import { isOfTenant, shownId } from "../../../config/sessionIds.ts"
 import type { SessionUser } from "../DurableState.ts"
 import type { SessionServices } from "../SessionServices.ts"
@@ -16,8 +17,9 @@ export interface SessionOfClient extends SessionView, SessionUser {
   readonly checkedFor: ClientIdentity | null
 }
 
-const withUsers = ["users", "password_file"]
-const plainLogins: ReadonlySet<string> = new Set([...withUsers, "dynamic_security", "anonymous"])
+const plainTypes = Object.entries(authenticatorDeclarations).filter(([, { rightsFrom }]) => rightsFrom !== undefined)
+const plainLogins: ReadonlySet<string> = new Set([...plainTypes.map(([type]) => type), "anonymous"])
+const withSuperusers = plainTypes.flatMap(([type, { rightsFrom }]) => rightsFrom === "names_and_superuser" ? type : [])
 
 /** Undefined: the rights of the session are not known. */
 export const clientOf = (session: SessionOfClient): ClientIdentity | undefined => {
@@ -43,5 +45,5 @@ const fromRow = (session: SessionOfClient): ClientIdentity | undefined => {
 
 const isSuperuser = ({ isStillSuperuser, settings }: SessionServices, subject: Subject): boolean =>
   settings.listeners.some(({ name: listener }) =>
-    withUsers.some((by) => isStillSuperuser({ ...subject, by, listener, superuser: true }))
+    withSuperusers.some((by) => isStillSuperuser({ ...subject, by, listener, superuser: true }))
   )

@@ -11,6 +11,7 @@ export const declaration = authenticatorType({
     A wrong password gets CONNACK 0x86 (3.x: 4). If the user is not in the file, the next authenticator is asked. SIGHUP
     reads the file again; if it has an error, the old users stay.`,
   howToRevoke: "The broker cannot change its password file. Delete the user there, and reload.",
+  rightsFrom: "names_and_superuser",
   fields: {
     path: setting("path", "Password file", filePath("a path"), "")`
       The file with users and password hashes, as emqttd passwd writes it. The broker asks the file only if

@@ -8,6 +8,7 @@ export const declaration = authenticatorType({
     The users in the node's own store, which \`emqttd ctl users\` manages. They are used if authentication.links has
     "users", and for enhanced authentication.`,
   checks: "stored_user",
+  rightsFrom: "names_and_superuser",
   fields: {
     key: setting("key", "Identify users by", choice(["user_name", "client_id"]), "user_name")`
       The field that identifies a user: "user_name" or "client_id".`,
