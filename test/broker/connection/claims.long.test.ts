@@ -3,6 +3,7 @@ import { assert, it, onTestFinished } from "vitest"
 import { forge, secret } from "../../access/authentication/tokens.ts"
 import { runInProcess } from "../../cli/runInProcess.ts"
 import { adminCall } from "../../support/adminCall.ts"
+import { allowedFilters } from "../../support/allowedFilters.ts"
 import { DurableBroker } from "../../support/durableBroker.ts"
 import { eventually } from "../../support/eventually.ts"
 import { startInnerBroker } from "../../support/innerBroker.ts"
@@ -39,7 +40,7 @@ it("ctl adds, edits and tests access rules with claims, and they hold for connec
   assert.deepStrictEqual([(await test("sites=a")).code, (await test("sites")).code], [1, 2])
 
   assert.include((await ctl("edit", "1", "--claim", "realm.roles=admin")).stdout, "for claims realm.roles=admin")
-  await eventually("no subscription", () => inner.session("c").subscriptions?.get("b/#") === undefined)
+  await eventually("the subscription is denied", () => allowedFilters(inner.session("c"))?.length === 0)
   assert.isFalse(await mayPublish(client, "a/x"))
   await ctl("edit", "2", "--claim", "")
   assert.isTrue(await mayPublish(client, "a/x"))
