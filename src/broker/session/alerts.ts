@@ -191,8 +191,20 @@ export const subscriptionWithheld: AlertKind = {
     "with `emqttd ctl queues delete CLIENT_ID --filter FILTER`.",
   manual: "docs/reference/access-rules.md#denied-subscriptions",
   ends: "check",
-  concern: "queue",
-  counters: ["deliveries_dropped_denied_total"]
+  concern: "queue"
+}
+
+export const messageMissed: AlertKind = {
+  name: "message_missed",
+  severity: "warning",
+  title: "A subscriber has missed messages during a denial",
+  advice: "If the denial is a mistake, correct the access rules, and publish the messages again. `emqttd ctl events " +
+    "CLIENT_ID` shows their topics. The alert ends after one day without such a message.",
+  manual: "docs/reference/access-rules.md#denied-subscriptions",
+  ends: 86_400_000,
+  concern: "dropped",
+  counters: ["deliveries_dropped_denied_total"],
+  describe: describeDrops
 }
 
 export const jobTimedOut: AlertKind = {

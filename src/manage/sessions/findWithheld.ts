@@ -1,11 +1,6 @@
-// Finds the subscribers and shared groups from which the access rules withhold messages.
-//
-//   the denial                                  is a finding
-//   has messages that wait                      as long as they wait
-//   silences a subscription                     as long as it lasts, if the client is connected or has missed a message
-//   takes some topics from a wide subscription  for a day, if the client has missed a message
-//
-// The last is how operators keep a topic from everybody who subscribes to "#", so it must not be an alert for ever.
+// Finds the subscribers and shared groups from which the access rules withhold messages. A denial is a finding while
+// messages wait, and while it silences a subscription whose client is connected or has missed a message. A wide
+// subscription that has only lost some topics is none, because operators keep a topic from "#" in this way.
 import type { Work } from "../../base/otp/inSlices.ts"
 import { counted, truncated } from "../../base/std/text.ts"
 import { countWithheld } from "../../broker/session/access/foreseeWithheld.ts"
@@ -16,32 +11,23 @@ import { clientKeyOf, shownClient } from "../../config/sessionIds.ts"
 import type { Finding } from "../../metrics/Alerts.ts"
 import type { Parts } from "../server/NodeParts.ts"
 
-const partialMillis = 86_400_000
 /** One wrong rule may silence a whole fleet. The last finding counts the other subscribers. */
 const namedAtMost = 20
 const longestFilter = 200
 
-const sentencesOf = (session: Session, { lost, rights: { denials } }: ReadAuthorizer): ReadonlyArray<string> => {
-  const { connected, services: { scheduler: { now } } } = session
+const sentencesOf = (session: Session, { rights: { denials } }: ReadAuthorizer): ReadonlyArray<string> => {
   const waiting = countWithheld(session)
-  const noted = [...denials].filter(([, { dropped, since, verdict: { _tag } }]) =>
+  const noted = [...denials].filter(([, { dropped, verdict: { _tag } }]) =>
     _tag !== "Unchecked" &&
-    (waiting > 0 || (_tag === "Overlaps" ? dropped > 0 && now - since < partialMillis : connected || dropped > 0))
+    (waiting > 0 || (_tag !== "Overlaps" && (session.connected || dropped > 0)))
   )
   const sentences: Array<string> = []
-  let missed = noted.reduce((sum, [, { dropped }]) => sum + dropped, 0)
   for (const [topicFilter, { verdict: { _tag, by } }] of noted.slice(0, 1)) {
     const what = _tag === "Overlaps" ? "some topics of the subscription" : "the subscription"
     const others = noted.length > 1 ? ` and ${counted(noted.length - 1, "other subscription")}` : ""
     sentences.push(`The broker withholds ${what} to ${truncated(topicFilter, longestFilter)} (${by})${others}.`)
   }
-  if (lost !== null && now - lost.since < partialMillis) {
-    const [filter, topic] = [lost.route.topicFilter, lost.message.topic].map((one) => truncated(one, longestFilter))
-    sentences.push(`The subscription to ${filter} does not deliver ${topic} any more.`)
-    missed += lost.dropped
-  }
   if (waiting > 0) sentences.push(`The broker keeps ${counted(waiting, "message")} until the client may read them.`)
-  if (missed > 0) sentences.push(`The client has missed ${counted(missed, "message")} during the denial.`)
   return sentences
 }
 

@@ -8,6 +8,7 @@ import { Authorization } from "../../../src/access/rules/Authorization.ts"
 import { defaultSettings } from "../../../src/app/settings/catalog.ts"
 import { atOnce } from "../../../src/base/otp/inSlices.ts"
 import { foreseeWithheld } from "../../../src/broker/session/access/foreseeWithheld.ts"
+import { messageMissed } from "../../../src/broker/session/alerts.ts"
 import type { Settings } from "../../../src/config/Settings.ts"
 import { findWithheld } from "../../../src/manage/sessions/findWithheld.ts"
 import { TestServer } from "../../access/http/TestServer.ts"
@@ -99,6 +100,11 @@ const expectAll = async (client: TestClient, payloads: ReadonlyArray<string>) =>
 
 const findings = () => [...atOnce(findWithheld(node.broker))].map(({ message, subject }) => `${subject}: ${message}`)
 
+const missed = () =>
+  node.broker.services.log.alerts.active.flatMap(({ count, kind, subject }) =>
+    kind === messageMissed ? `${subject}: ${count}` : []
+  )
+
 describe("a denied subscription", () => {
   it("of a connected client stays, misses what is published meanwhile, and delivers again by itself", async () => {
     await start()
@@ -107,12 +113,13 @@ describe("a denied subscription", () => {
     await setRules(denying("a/#"))
     await publish("a/1", ["during"])
     await client.expectNothing()
-    expect(findings()).toEqual([expect.stringMatching(/^s: .*subscription to a\/# \(.*rules:1\).*missed 1 message/)])
+    expect(findings()).toEqual([expect.stringMatching(/^s: .*subscription to a\/# \(.*rules:1\)/)])
     expect(node.broker.counters.deliveries_dropped_denied_total).toBe(1)
     await setRules(open)
     await publish("a/1", ["after"])
     await expectAll(client, ["after"])
     expect(findings()).toEqual([])
+    expect(missed()).toEqual(["s: 1"])
     expect(session().outgoing.acl).toBeNull()
   })
 
@@ -206,7 +213,8 @@ describe("a denied subscription", () => {
     await publish("a", ["before"], 1, login)
     await setRules(denying("a", `{user, "ann"}`))
     await publish("a", ["during"], 1, login)
-    expect(findings()).toEqual([expect.stringMatching(/keeps 1 message.*missed 1 message/)])
+    expect(findings()).toEqual([expect.stringMatching(/keeps 1 message/)])
+    expect(missed()).toEqual(["s: 1"])
     await node.restart()
     await publish("a", ["after the restart"], 1, login)
     await setRules(open)
@@ -234,10 +242,12 @@ describe("a denied subscription", () => {
     await publish("vault/key", ["secret"])
     await publish("plant/1", ["public"])
     await expectAll(client, ["public"])
-    expect(findings()).toEqual([expect.stringMatching(/some topics of the subscription to #/)])
+    expect([findings(), missed()]).toEqual([[], ["s: 1"]])
     await jumpClock(node.broker, 25 * 3_600_000)
     await publish("vault/key", ["secret"])
-    expect(findings()).toEqual([])
+    await client.expectNothing()
+    node.broker.services.log.alerts.settle()
+    expect([findings(), missed()]).toEqual([[], []])
   })
 
   it("delivers nothing if a rule denies its filter as a text", async () => {
@@ -359,12 +369,13 @@ it("a file of Mosquitto is an alert for a topic that it takes away, and not for 
   await subscribeAndLeave(["#"])
   await publish("never", ["x"])
   await publish("a", ["before"])
-  expect(findings()).toEqual([])
+  expect([findings(), missed()]).toEqual([[], []])
   await setRules(granting("typo"))
   const client = await node.durable(5, "s")
   await publish("a", ["during"])
   await client.expectNothing()
-  expect(findings()).toEqual([expect.stringMatching(/does not deliver a any more.*keeps 1 message/)])
+  expect(findings()).toEqual([expect.stringMatching(/keeps 1 message/)])
+  expect(missed()).toEqual(["s: 1"])
   await setRules(granting("a"))
   await expectAll(client, ["before"])
   expect(findings()).toEqual([])

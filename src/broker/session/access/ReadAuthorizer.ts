@@ -20,6 +20,7 @@ import { matchesName } from "../../../mqtt/topicRelations.ts"
 import type { Route } from "../../router/Route.ts"
 import { aclFilter } from "../../router/Subscription.ts"
 import { unmountedFilter } from "../mountpoint.ts"
+import type { DropLog } from "../outgoing/DropLog.ts"
 import type { Addressed, WithheldMessages } from "../outgoing/WithheldMessages.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { isNotice } from "../streams/notices.ts"
@@ -39,11 +40,14 @@ const lookedThrough = 1_000
 /** The messages of further ended subscriptions wait for a later check. */
 const endedAtMost = 10_000
 
+/** Operators deny a few topics to all who subscribe to "#". So such a denial raises an alert only while it is new. */
+const partialAlertMillis = 86_400_000
+
 interface ReadingSession {
   readonly clientId: string
   readonly services: SessionServices
   readonly subscriptions: Subscriptions | null
-  readonly lazyOutgoing: { readonly drops: { denied(message: Message, route: Route): void } } | null
+  readonly lazyOutgoing: { readonly drops: Pick<DropLog, "alertOfDenial" | "denied"> } | null
 }
 
 /** A subscription that has ended while its messages wait. A service or a plugin decides only about whole filters. */
@@ -68,8 +72,8 @@ export interface Rights {
   readonly onEnded?: () => void
 }
 
-/** A topic that a wide subscription has delivered until the file of Mosquitto changed. */
-export interface LostTopic extends Addressed, Pick<Denial, "dropped" | "since"> {}
+/** The first topic that a wide subscription has delivered until the file of Mosquitto changed, and when it was missed. */
+interface LostTopic extends Addressed, Pick<Denial, "since"> {}
 
 export class ReadAuthorizer {
   readonly rights: Rights
@@ -79,7 +83,7 @@ export class ReadAuthorizer {
   withheld: WithheldMessages | null = null
   /** By the topic filter of their routes. */
   readonly ended: Map<string, EndedSubscription>
-  lost: LostTopic | null = null
+  private lost: LostTopic | null = null
   private readonly session: ReadingSession
   private readonly inForce: InForce
   private readonly serial: number
@@ -201,16 +205,25 @@ export class ReadAuthorizer {
   }
 
   /** Returns false if the client has subscribed knowing that it gets only some topics, and never had this one. */
-  noteMissed({ qos, topic, topicName }: Message, route: Route): boolean {
+  noteMissed(message: Message, route: Route): boolean {
+    const { topic, topicName } = message
+    const qos = Math.min(message.qos, route.qos)
     const { client: { mountpoint }, denials } = this.rights
-    const { first, session: { services: { scheduler } } } = this
+    const { first, session: { lazyOutgoing, services: { scheduler: { now } } } } = this
     const own = unmountedFilter(mountpoint, topic) ?? ""
-    const denial = denials.get(route.topicFilter) ??
-      (first.permissions !== this.permissions && first.permissions.delivers(own, own, Math.min(qos, route.qos))
-        ? this.lost ??= { message: { qos, topic }, route, since: scheduler.now, dropped: 0 }
-        : undefined)
+    const denial = denials.get(route.topicFilter)
+    if (
+      denial === undefined && (first.permissions === this.permissions || !first.permissions.delivers(own, own, qos))
+    ) {
+      return false
+    }
     if (denial !== undefined && !topicName.isSystem) denial.dropped++
-    return denial !== undefined
+    const { since } = denial ?? (this.lost ??= { message: { qos, topic }, route, since: now })
+    const isPartial = denial === undefined || denial.verdict._tag === "Overlaps"
+    if (!isPartial || now - since < partialAlertMillis) {
+      lazyOutgoing?.drops.alertOfDenial(message, qos, denial?.verdict.by ?? "a change of the access rules")
+    }
+    return true
   }
 
   /** The message waits. If its subscription has ended, the next check asks about that filter. */

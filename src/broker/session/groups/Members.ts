@@ -60,7 +60,7 @@ export const withholds = (route: Route, message: Message): boolean =>
 
 export const hasDenial = (route: Route): boolean => authorizerOf(route)?.rights.denials.has(route.topicFilter) === true
 
-/** No member gets the message. Returns true if this member has a denial, whose alert counts the message. */
+/** No member gets the message. Returns true if this member misses it because of a denial. */
 export const noteMissed = (route: Route, message: Message): boolean =>
   authorizerOf(route)?.noteMissed(message, route) === true
 

@@ -12,6 +12,7 @@ import type { Message } from "../../../mqtt/Message.ts"
 import { ReasonCode, reasonName } from "../../../mqtt/ReasonCode.ts"
 import { maxCopies } from "../../router/Route.ts"
 import {
+  messageMissed,
   messageRejected,
   messageTooLarge,
   messageWithControl,
@@ -173,12 +174,17 @@ export class DropLog {
     this.congestionLogged = false
   }
 
-  /** The message was published while its subscription was denied. The alert of that denial shows the count. */
+  /** The message was published while its subscription was denied. Its authorizer decides about the alert. */
   denied(message: Message, via: Via): void {
     this.track(message, via, "denied")
     this.record(message, "the access rules deny its topic to the client")
     if (!message.topicName.isSystem) this.services.counters.deliveries_dropped_denied_total++
     countDrop(this.services.drops, "denied")
+  }
+
+  /** `by` names the access rule or the source. */
+  alertOfDenial(message: Message, qos: number, by: string): void {
+    this.raise(message, { kind: messageMissed, qos, reason: `a subscription was denied (${by})` })
   }
 
   /** [MQTT5-3.3.2-5] */
