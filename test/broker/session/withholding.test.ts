@@ -259,6 +259,21 @@ describe("a denied subscription", () => {
     await client.expectNothing()
   })
 
+  it("keeps the order of a topic whose messages have mixed QoS", async () => {
+    await start()
+    const client = await node.durable(5, "s", { properties: { receiveMaximum: 1 } })
+    for (const filter of ["a", "b"]) await client.subscribe(filter, 1)
+    const publisher = await node.connect(5)
+    for (const [at, qos] of ([1, 1, 0, 1, 0, 1] as const).entries()) await publisher.publish("a", `a${at}`, { qos })
+    const first = await client.receive("publish", { payload: "a0" })
+    await setRules(denying("a"))
+    await client.acknowledge(first)
+    await publish("b", ["passes"])
+    await expectAll(client, ["passes"])
+    await setRules(open)
+    await expectAll(client, numbered("a", 5, 1))
+  })
+
   it("stays with its queue if the client subscribes again and is refused", async () => {
     await start()
     await subscribeAndLeave(["a"])
