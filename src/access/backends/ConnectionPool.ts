@@ -1,5 +1,5 @@
 // The connection pool of all databases, for sinks and for access control. BackendPool adds what access control needs: a
-// circuit breaker, an admission queue, a time-out and one retry. Effect's `Pool` does not fit, because the
+// circuit breaker, an admission queue, a time-out and one retry (Hedge.ts). Effect's `Pool` does not fit, because the
 // retry has to know a reused connection and to close all idle ones.
 // Invariant: a connection that has failed or was interrupted is never used again.
 import { type Cause, Effect, Exit, Scope } from "effect"
@@ -9,6 +9,7 @@ import { raisedBeside } from "../../metrics/generalAlerts.ts"
 import { Breaker } from "../http/Breaker.ts"
 import { whenAdmitted } from "../whenAdmitted.ts"
 import { type BackendFailure, backendFailure, type BackendHost } from "./Backend.ts"
+import { Hedge } from "./Hedge.ts"
 
 /** One connection to a database. The end of its scope closes it. */
 export interface DatabaseConnection {
@@ -44,13 +45,14 @@ export class ConnectionPool<S extends DatabaseConnection, E> {
     })
   }
 
-  readonly dropIdle: Effect.Effect<void> = Effect.suspend(() =>
-    Effect.forEach(this.idle.splice(0), ({ scope }) => Scope.close(scope, Exit.void), { discard: true })
-  )
+  /** It does not wait, because a driver may say goodbye to a server that is gone. */
+  readonly dropIdle: Effect.Effect<void> = Effect.sync(() => {
+    for (const { scope } of this.idle.splice(0)) Effect.runFork(Scope.close(scope, Exit.void))
+  })
 
   readonly close: Effect.Effect<void> = Effect.suspend(() => {
     this.isClosed = true
-    return this.dropIdle
+    return Effect.forEach(this.idle.splice(0), ({ scope }) => Scope.close(scope, Exit.void), { discard: true })
   })
 
   private takeIdle(): Held<S> | undefined {
@@ -99,11 +101,13 @@ export class BackendPool<S extends DatabaseConnection> extends ConnectionPool<S,
   private readonly options: PoolOptions<S>
   private readonly breaker: Breaker
   private readonly queue: AdmissionQueue
+  private readonly hedge: Hedge
 
   constructor(options: PoolOptions<S>) {
     const { host: { counters, log, onOverload }, name, open, settings } = options
     super(open, isRefusal)
     this.options = options
+    this.hedge = new Hedge(settings.timeoutMillis)
     this.queue = new AdmissionQueue({ slots: settings.poolSize, maxWaiting: settings.maxWaiting }, () => {
       counters.database_requests_refused_total++
       onOverload?.(`auth_${name}.pool_size`)
@@ -141,18 +145,19 @@ export class BackendPool<S extends DatabaseConnection> extends ConnectionPool<S,
     )
   }
 
-  /** Requests change nothing in the database, so one that met a closed connection is repeated once. */
+  /** Requests change nothing in the database, so one that met a dead connection is repeated once. */
   private attempt<A>(work: (connection: S) => Effect.Effect<A, BackendFailure>): Effect.Effect<A, BackendFailure> {
     let mayBeStale = false
-    return Effect.catchIf(
-      this.borrow((connection, isReused) => {
+    return this.hedge.run({
+      first: this.borrow((connection, isReused) => {
         mayBeStale = isReused
         return work(connection)
       }),
-      ({ kind }) => kind === "away" && mayBeStale,
-      // If the server has closed one idle connection, it has probably closed all.
-      () => Effect.andThen(this.dropIdle, this.borrow(work))
-    )
+      mayBeStale: () => mayBeStale,
+      // If one idle connection is dead, all probably are.
+      second: () => Effect.andThen(this.dropIdle, this.borrow(work)),
+      isLost: ({ kind }) => kind === "away"
+    })
   }
 
   /**

@@ -13,6 +13,7 @@ import type { Counters } from "../../metrics/Counters.ts"
 import { raisedBeside } from "../../metrics/generalAlerts.ts"
 import { type AuthenticatorFailure, authenticatorFailure } from "../authentication/Authenticator.ts"
 import type { BackendHost } from "../backends/Backend.ts"
+import { Hedge } from "../backends/Hedge.ts"
 import { readPem } from "../readText.ts"
 import { whenAdmitted } from "../whenAdmitted.ts"
 import { Breaker, type BreakerOptions } from "./Breaker.ts"
@@ -48,16 +49,18 @@ export class HttpBackend {
   private readonly trusting: Trusting
   private readonly breaker: Breaker
   private readonly queue: AdmissionQueue
+  private readonly hedge: Hedge
   /** The callers, plus the requests that are under way. A request may outlive its caller. */
   private users = 0
   private retired = false
-  /** Connections are kept for later requests, and the service may have closed one meanwhile. */
+  /** Connections are kept for later requests, and one may have died meanwhile. */
   private keepsConnections = false
 
   private constructor(options: HttpBackendOptions, client: HttpClient.HttpClient, trusting: Trusting) {
     this.options = options
     this.client = client
     this.trusting = trusting
+    this.hedge = new Hedge(options.timeoutMillis)
     this.breaker = new Breaker(options.breaker)
     this.queue = new AdmissionQueue({ slots: options.connections, maxWaiting: options.waiting }, () => {
       options.counters.http_backend_refused_total++
@@ -134,16 +137,20 @@ export class HttpBackend {
   }
 
   /**
-   * A request changes nothing at the service, so a request that met a closed connection is repeated once on a new one.
+   * A request changes nothing at the service, so a request that met a dead connection is repeated once on a new one.
    */
   private exchangeAgain(request: HttpClientRequest.HttpClientRequest): Effect.Effect<HttpResponse, string> {
     const mayBeKept = this.keepsConnections
     return Effect.tap(
-      Effect.catchIf(
-        this.exchange(request, {}),
-        (reason) => mayBeKept && connectionLost.has(reason),
-        () => this.exchange(request, { keepalive: false })
-      ),
+      this.hedge.run({
+        first: this.exchange(request, {}),
+        mayBeStale: () => mayBeKept,
+        second: (isSilent) => {
+          if (isSilent) this.trusting.dropKept()
+          return this.exchange(request, { keepalive: false })
+        },
+        isLost: (reason) => connectionLost.has(reason)
+      }),
       () => Effect.sync(() => this.keepsConnections = true)
     )
   }

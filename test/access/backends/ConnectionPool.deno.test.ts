@@ -121,6 +121,25 @@ describe("BackendPool", () => {
       assert.deepStrictEqual([response, asked, database.opened, database.ended], ["away", 2, 3, 3])
     }))
 
+  it.effect("a silent kept connection: a new one responds, but a database that is always slow is asked once", () =>
+    Effect.gen(function* () {
+      const database = new Database()
+      const pool = database.pool({ timeoutMillis: 5_000 })
+      yield* pool.use(() => Effect.void)
+      let asked = 0
+      const ask = Effect.fnUntraced(function* (work: (number: number) => Effect.Effect<void>) {
+        const fiber = yield* Effect.forkChild(pool.use(({ number }) => (asked++, Effect.as(work(number), number))))
+        yield* TestClock.adjust(4_999)
+        return yield* Fiber.join(fiber)
+      })
+      assert.strictEqual(yield* ask((number) => number === 1 ? Effect.never : Effect.void), 2)
+      assert.deepStrictEqual([asked, database.ended], [2, 1])
+      assert.strictEqual(yield* ask(() => Effect.sleep(3_000)), 2)
+      asked = 0
+      yield* ask(() => Effect.sleep(3_000))
+      assert.strictEqual(asked, 1)
+    }))
+
   it.effect("who leaves before the response costs no connection", () =>
     Effect.gen(function* () {
       const database = new Database()

@@ -33,11 +33,16 @@ export interface Trusting {
   readonly fetch: (url: string | URL, init?: RequestInit) => Promise<Response>
   /** Options for a `fetch` of this address. `isDirect` keeps it from using a proxy. */
   readonly optionsFor: (url: string, isDirect?: boolean) => RequestInit
+  /** Later requests use none of the connections that are idle now. Call this if one has not responded. */
+  readonly dropKept: () => void
   /** Call this when no `fetch` uses the options any longer. */
   readonly close: () => void
 }
 
 const proxyVariables = ["HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY"].flatMap((name) => [name, name.toLowerCase()])
+
+/** Bun closes an idle connection after five minutes. */
+const bunKeepsMillis = 6 * 60_000
 
 /** Deno reads the proxy variables when a client is created, and has no option to ignore them. */
 const withoutProxy = <A>({ env }: DenoHttp, make: () => A): A => {
@@ -79,18 +84,40 @@ export const fetchTrusting = (trust: Trust): Trusting => {
         : {}),
       ...(isDirect ? { proxy: false } : {})
     })
-    return { fetch: (url, init) => fetch(url, init), optionsFor, close: () => {} }
+    // Bun has one pool for the process, and cannot empty it. So an own pool stands in until that one has expired.
+    let ownPool: Trusting | undefined
+    let avoidsUntil = 0
+    const mayUseProxy = (init: RequestInit = {}) => !("proxy" in init) && proxyVariables.some((one) => process.env[one])
+    return {
+      fetch: (url, init) => {
+        if (performance.now() >= avoidsUntil) return fetch(url, init)
+        if (mayUseProxy(init)) return fetch(url, { ...init, keepalive: false })
+        return (ownPool ??= nodeFetch(trust)).fetch(url, init)
+      },
+      optionsFor,
+      dropKept: () => {
+        avoidsUntil = performance.now() + bunKeepsMillis
+        ownPool?.dropKept()
+      },
+      close: () => ownPool?.close()
+    }
   }
   const options = { caCerts: pem === undefined ? systemCas() : [pem], ...own }
-  const usual = deno.createHttpClient(options)
-  const straight = withoutProxy(deno, () => deno.createHttpClient(options))
+  const makeClients = () => ({
+    usual: deno.createHttpClient(options),
+    straight: withoutProxy(deno, () => deno.createHttpClient(options))
+  })
+  let clients = makeClients()
+  // Requests that have begun go on.
+  const close = () => Object.values(clients).forEach((client) => client.close())
   return {
     fetch: (url, init) => fetch(url, init),
-    optionsFor: (_, isDirect = false): object => ({ client: isDirect ? straight : usual }),
-    close: () => {
-      usual.close()
-      straight.close()
-    }
+    optionsFor: (_, isDirect = false): object => ({ client: isDirect ? clients.straight : clients.usual }),
+    dropKept: () => {
+      close()
+      clients = makeClients()
+    },
+    close
   }
 }
 
@@ -171,6 +198,10 @@ const nodeFetch = ({ ca: pem, dialLimits, own, verify = true }: Trust): Trusting
   return {
     fetch: send,
     optionsFor: (): RequestInit => ({}),
+    dropKept: () => {
+      const idle = [plain, secure].flatMap((agent) => Object.values(agent?.freeSockets ?? {}).flat())
+      for (const socket of idle) socket?.destroy()
+    },
     close: () => {
       plain.destroy()
       secure?.destroy()
