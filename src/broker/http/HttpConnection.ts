@@ -5,6 +5,7 @@
 import { endOfHead } from "../../base/platform/httpHead.ts"
 import type { TcpSocket } from "../../base/platform/Tcp.ts"
 import { GrowingBytes } from "../../base/std/GrowingBytes.ts"
+import { deadlineAfter, millisAtMinimumRate, minimumBytesPerSecond } from "../../base/std/progress.ts"
 import { type HttpRequest, parseRequest } from "./parseRequest.ts"
 import { type Upgraded, upgradeOf } from "./Upgrade.ts"
 
@@ -22,7 +23,7 @@ export interface HttpLimits {
   readonly largeBodies?: { readonly targets: ReadonlyArray<string>; readonly maxBytes: number }
   /** Size limit of the bodies of all requests together. */
   readonly maxBodyMemoryBytes: number
-  /** Time limit for the client to send a whole request. */
+  /** Time limit for the client to send the head of a request, and for a pause in its body. */
   readonly requestMillis: number
   /** Time without a request after which a connection is closed. */
   readonly idleMillis: number
@@ -70,8 +71,10 @@ type State = "waiting" | "responding" | "ending"
 const nothing = Buffer.alloc(0)
 const continueResponse = Buffer.from("HTTP/1.1 100 Continue\r\n\r\n")
 
-/** The time limit applies to each part of a response, not to the whole response, so a slow client can finish. */
-const partBytes = 256 * 1024
+/** The time limit applies to each part of a response. At the minimum rate, a part takes a minute. */
+const partBytes = 60 * minimumBytesPerSecond
+/** On a slow link, the kernel holds about this much of a response. Closing the socket would discard it. */
+const kernelBytes = 256 * 1024
 
 const copiedBytes = 2048
 
@@ -95,6 +98,12 @@ export class HttpConnection {
   /** The owner of the socket after an upgrade. The state then stays "responding". */
   private upgraded: Upgraded | undefined
   private stopTimer: () => void
+  /** The time of `performance.now` at which the present request is late. */
+  private deadline = 0
+  /** The timer is not moved for each chunk of a body, so it may end before the deadline. */
+  private timerEnd = 0
+  /** The bytes of the last response, up to `kernelBytes`. They may still be on their way. */
+  private unreadBytes = 0
 
   constructor(socket: TcpSocket, server: ConnectionHost) {
     this.socket = socket
@@ -144,6 +153,9 @@ export class HttpConnection {
   /** The client took too long: to send a request, to read a response, or to close the connection. */
   onTimer(): void {
     if (this.state === "waiting" && this.hasBegun) {
+      const earnedMillis = this.deadline - this.timerEnd
+      this.timerEnd = this.deadline
+      if (earnedMillis > 0) return this.setTimer(Math.ceil(earnedMillis))
       return this.refuse({
         status: 408,
         reason: "the request did not arrive in time",
@@ -185,6 +197,8 @@ export class HttpConnection {
       const first = this.input.bytes[0]
       if (first === undefined) return false
       this.hasBegun = true
+      this.deadline = this.timerEnd = performance.now() + requestMillis
+      this.unreadBytes = 0
       this.setTimer(requestMillis)
       if (!isLetter(first)) return this.refused({ status: 400, reason: notHttp(first) })
     }
@@ -236,6 +250,7 @@ export class HttpConnection {
     if (typeof taken !== "number") return this.refused(taken)
     const error = this.server.hold(this, body.length - before)
     if (error !== undefined) return this.refused(error)
+    this.deadline = deadlineAfter(taken, this.deadline, performance.now(), this.server.limits.requestMillis)
     this.skip(bytes, taken)
     return body.isComplete
   }
@@ -318,6 +333,7 @@ export class HttpConnection {
 
   /** Waits until the kernel has taken the bytes, so that a slow client does not fill the memory. */
   private async send(bytes: Buffer): Promise<void> {
+    this.unreadBytes = Math.min(this.unreadBytes + bytes.length, kernelBytes)
     for (let at = 0; at < bytes.length && !this.isEnding; at += partBytes) {
       if (this.socket.write(bytes, at, Math.min(at + partBytes, bytes.length))) continue
       this.setTimer(this.server.limits.sendMillis)
@@ -337,7 +353,7 @@ export class HttpConnection {
     this.server.end(this)
     if (!isKept) return this.close()
     this.state = "waiting"
-    this.setTimer(this.server.limits.idleMillis)
+    this.setTimer(Math.max(this.server.limits.idleMillis, millisAtMinimumRate(this.unreadBytes)))
     this.read()
     if (!this.isInputFull) this.socket.resume()
   }
@@ -347,7 +363,7 @@ export class HttpConnection {
     this.server.end(this)
     this.input = new GrowingBytes()
     this.request = this.body = undefined
-    this.setTimer(this.server.limits.closeMillis)
+    this.setTimer(Math.max(this.server.limits.closeMillis, millisAtMinimumRate(this.unreadBytes)))
     this.socket.end()
   }
 

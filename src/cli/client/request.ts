@@ -14,6 +14,7 @@ import { defaultReplyTopic, expirySecondsOf, fieldKey, jsonOfPayload, missingFie
 import { validateTopicName } from "../../mqtt/Topic.ts"
 import { brokerOf, contentOf, propertiesOf, sessionOf, urlOf } from "./brokerOf.ts"
 import { type ClientArguments, UsageError } from "./ClientArguments.ts"
+import { limitWait, timedOut } from "./limitWait.ts"
 import { formatOf } from "./messageFormat.ts"
 import type { requestOptions } from "./options.ts"
 import { TopicAliases } from "./TopicAliases.ts"
@@ -21,9 +22,6 @@ import { TopicAliases } from "./TopicAliases.ts"
 type RequestArguments = ClientArguments<keyof typeof requestOptions>
 
 const sources = ["message", "file", "input", "empty"] as const
-
-/** The exit code of mosquitto_rr after -W. */
-const timedOut = 27
 
 const checked = (option: string, topic: string): string => {
   if (validateTopicName(topic)) return topic
@@ -114,7 +112,7 @@ export const request = async (args: RequestArguments, warn: Warn): Promise<numbe
     : undefined
   const { promise: ended, reject: fail, resolve } = Promise.withResolvers<number>()
   const aliases = new TopicAliases()
-  let progress = "the broker has not confirmed the subscription, so the request was not published"
+  let progress = "the broker has not accepted the connection, so the request was not published"
   let receipt: string | undefined
   let isWaiting = false
   let isOver = false
@@ -141,7 +139,10 @@ export const request = async (args: RequestArguments, warn: Warn): Promise<numbe
     end(0)
   }
 
-  const send = async (client: BrokerClient): Promise<void> => {
+  let client: BrokerClient | undefined
+  const send = async (): Promise<void> => {
+    client = await BrokerClient.connect(plan.broker, session, { trace, onDelivery, onLost: fail })
+    progress = "the broker has not confirmed the subscription, so the request was not published"
     const topicFilters = receiptTopic === undefined ? [replyTopic] : [replyTopic, receiptTopic]
     const { qos } = message
     const codes = await client.subscribe({ topicFilters, qos, options: 0, properties: properties.subscribe })
@@ -158,21 +159,21 @@ export const request = async (args: RequestArguments, warn: Warn): Promise<numbe
     if (code === ReasonCode.NoMatchingSubscribers && timeoutSeconds === undefined) warn(progress)
   }
 
-  const client = await BrokerClient.connect(plan.broker, session, { trace, onDelivery, onLost: fail })
-  const timer = timeoutSeconds === undefined ? undefined : setTimeout(() => {
+  const { promise: givenUp, resolve: giveUp } = Promise.withResolvers<void>()
+  const onTimeout = () =>
     end(
       timedOut,
       `timed out without a reply on ${replyTopic}; ${progress}${receipt === undefined ? "" : `; ${receipt}`}`
     )
-  }, timeoutSeconds * 1_000)
+  const cancelLimit = limitWait(timeoutSeconds, { onTimeout, giveUp })
   try {
-    send(client).catch(fail)
+    send().catch(fail)
     const code = await ended
-    await client.close(0, properties.disconnect)
+    await Promise.race([client?.close(0, properties.disconnect), givenUp])
     await output.flush()
     return output.exitCode || code
   } finally {
-    clearTimeout(timer)
+    cancelLimit()
     await output.flush()
   }
 }

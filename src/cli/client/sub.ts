@@ -11,6 +11,7 @@ import type { ReceivedPublish } from "../../mqtt/ReceivedPublish.ts"
 import { matches, validateTopicFilter } from "../../mqtt/Topic.ts"
 import { brokerOf, propertiesOf, sessionOf, urlOf } from "./brokerOf.ts"
 import { type ClientArguments, UsageError } from "./ClientArguments.ts"
+import { limitWait, timedOut } from "./limitWait.ts"
 import { formatOf } from "./messageFormat.ts"
 import type { subOptions } from "./options.ts"
 import { reconnect } from "./reconnecting.ts"
@@ -92,9 +93,6 @@ const subRequest = (args: SubArguments, warn: Warn) => {
   }
 }
 
-/** The exit code of mosquitto_sub after -W. */
-const timedOut = 27
-
 /** Returns the exit code. Rejects with a BrokerFailed or a UsageError. `warn` gets lines for people. */
 export const sub = async (args: SubArguments, warn: Warn): Promise<number> => {
   const request = subRequest(args, warn)
@@ -104,6 +102,7 @@ export const sub = async (args: SubArguments, warn: Warn): Promise<number> => {
   let connecting: Promise<BrokerClient> | undefined
   let printed = 0
   let isOver = false
+  let exitCode = 0
   const removals: Array<Promise<unknown>> = []
   const { promise: ended, reject: fail, resolve: end } = Promise.withResolvers<number>()
   const output = new StandardOutput({ onDrain: () => client?.resume(), onClosed: () => finish(0) })
@@ -111,6 +110,7 @@ export const sub = async (args: SubArguments, warn: Warn): Promise<number> => {
   const finish = (code: number, reasonCode = 0): void => {
     if (isOver) return
     isOver = true
+    exitCode = code
     const closed = async () => {
       await output.flush()
       await Promise.allSettled(removals)
@@ -209,23 +209,21 @@ export const sub = async (args: SubArguments, warn: Warn): Promise<number> => {
     ["SIGINT", "SIGTERM"],
     () => interrupt(0, session.version === 5 ? ReasonCode.DisconnectWithWillMessage : 0)
   )
-  let timer: ReturnType<typeof setTimeout> | undefined
+  const cancelLimit = limitWait(request.timeoutSeconds, {
+    onTimeout: () => {
+      if (isOver) return
+      warn(client === undefined ? "timed out without a connection to the broker" : "timed out")
+      interrupt(timedOut)
+    },
+    giveUp: () => end(exitCode)
+  })
   try {
-    const connected = BrokerClient.connect(broker, session, watch)
-    start(connected).catch(fail)
-    await Promise.race([connected, ended])
-    if (request.timeoutSeconds !== undefined) {
-      timer = setTimeout(() => {
-        if (isOver) return
-        warn("timed out")
-        interrupt(timedOut)
-      }, request.timeoutSeconds * 1000)
-    }
+    start(BrokerClient.connect(broker, session, watch)).catch(fail)
     const code = await ended
     await output.flush()
     return output.exitCode || (code === 0 && replay?.isComplete === false ? 1 : code)
   } finally {
-    clearTimeout(timer)
+    cancelLimit()
     offSignals()
     await output.flush()
   }

@@ -169,9 +169,10 @@ export const http = section({
       Messages that wait for the reader of one event stream, {range}. If there are more, new messages are dropped, and
       the stream says how many. They also count for queue.max_memory.`,
     requestTimeoutMillis: setting("request_timeout", "Time limit for a request", duration("100ms", "10m"), "30s")`
-      A client has this time to send a request, {range}. Then it gets 408.`,
+      A client has this time to send the head of a request, and may pause for as long within the body, {range}. Then it
+      gets 408, as it does for a body that stays below 1 kB/s.`,
     idleTimeoutMillis: setting("idle_timeout", "Idle time limit", duration("1s", "1h"), "1m15s")`
-      A connection without requests is closed after this time, {range}.`
+      A connection without requests is closed after this time, {range}. After a large response it can take longer.`
   }
 })
 

@@ -7,6 +7,7 @@ import { OtlpMetrics, OtlpSerialization, OtlpTracer } from "effect/observability
 import packageJson from "../../../package.json" with { type: "json" }
 import { isNearby } from "../../base/platform/addresses.ts"
 import { fetchTrusting, type Trusting } from "../../base/platform/outbound/fetchTrusting.ts"
+import { UploadTimes } from "../../base/std/progress.ts"
 import { observe } from "../../manage/feature/observe.ts"
 import type { Part } from "../../manage/feature/parts.ts"
 import { telemetryFailing } from "../../manage/node/alerts.ts"
@@ -134,6 +135,7 @@ interface CollectorParts {
 const collectorFetch = (
   { log, onFailure, signal, timeoutMillis, trusting }: CollectorParts
 ): typeof globalThis.fetch => {
+  const uploads = new UploadTimes()
   let lastError: string | undefined
   /** The log gets one line for each change. */
   const report = (host: string, reason: string | undefined): void => {
@@ -150,7 +152,9 @@ const collectorFetch = (
   }
   const send = async (input: string | URL | Request, init?: RequestInit): Promise<Response> => {
     const { host, hostname, href } = new URL(input instanceof Request ? input.url : input)
-    const late = AbortSignal.timeout(timeoutMillis)
+    const bytes = typeof init?.body === "string" || init?.body instanceof Uint8Array ? Buffer.byteLength(init.body) : 0
+    const [start, limitMillis] = [performance.now(), timeoutMillis + uploads.millisFor(bytes)]
+    const late = AbortSignal.timeout(limitMillis)
     try {
       const response = await trusting.fetch(href, {
         ...init,
@@ -159,6 +163,7 @@ const collectorFetch = (
         signal: AbortSignal.any(init?.signal ? [init.signal, late] : [late])
       })
       const body = Buffer.from(await response.arrayBuffer())
+      if (response.ok) uploads.completed(bytes, performance.now() - start)
       const isJson = response.headers.get("content-type")?.includes("json") === true
       report(
         host,
@@ -166,6 +171,7 @@ const collectorFetch = (
       )
       return new Response(null, { status: response.status, headers: response.headers })
     } catch (error) {
+      if (late.aborted) uploads.timedOut()
       // The exporter aborts its request when the broker stops.
       if (init?.signal?.aborted !== true) {
         report(host, late.aborted ? `no response in ${timeoutMillis} ms` : codeOf(error))

@@ -2,10 +2,11 @@
 // declares how, and the code that combines the nodes of a cluster does it. A node without workers counts as one worker.
 // The last worker passes a change on to the other nodes of the cluster.
 // Each worker is asked on its own socket, so ctl also works while the workers have no link to each other.
-import { Data, Effect } from "effect"
+import { Context, Data, Effect } from "effect"
 import { atOnce } from "../../base/otp/inSlices.ts"
 import { permissionHint } from "../../base/platform/installation.ts"
 import { invariant } from "../../base/std/invariant.ts"
+import { Deadline } from "../../base/std/progress.ts"
 import { requestHttpSocket } from "../../broker/http/requestHttpSocket.ts"
 import type { ApiDefinition } from "../Api.ts"
 import { type Combining, everyone } from "../combining.ts"
@@ -58,6 +59,11 @@ interface Outcome {
   readonly missing: ReadonlyArray<MissingWorker>
 }
 
+/** The transport to a remote node moves it as the request and the response make progress. */
+export const CurrentDeadline = Context.Reference<Deadline | undefined>("emqttd/ctl/CurrentDeadline", {
+  defaultValue: () => undefined
+})
+
 /** Fails if the worker, or a remote node with its URL as `socket`, does not respond in time. */
 export const inTime = <A, E>(
   { socket, worker }: Worker,
@@ -66,9 +72,14 @@ export const inTime = <A, E>(
 ) => {
   const outcome = isChange ? mayStillHappen : "This request changes nothing."
   const reason = `the node on ${socket} did not respond within ${clientSeconds} seconds. ${outcome}`
-  return Effect.timeoutOrElse(response, {
-    duration: `${clientSeconds} seconds`,
-    orElse: () => new WorkersMissing({ missing: [{ worker, reason, isAway: false }] })
+  return Effect.suspend(() => {
+    const deadline = new Deadline(clientSeconds * 1_000)
+    const late: Effect.Effect<never, WorkersMissing> = Effect.suspend(() =>
+      deadline.leftMillis > 0
+        ? Effect.andThen(Effect.sleep(deadline.leftMillis), late)
+        : Effect.fail(new WorkersMissing({ missing: [{ worker, reason, isAway: false }] }))
+    )
+    return Effect.raceFirst(Effect.provideService(response, CurrentDeadline, deadline), late)
   })
 }
 

@@ -12,6 +12,7 @@ import { remoteEnvironment } from "../../config/environment.ts"
 import { readTextFile } from "../../config/readTextFile.ts"
 import type { Missing } from "../combining.ts"
 import { leftOutHeader, missingHeader } from "../server/jointResponse.ts"
+import { CurrentDeadline } from "./askWorkers.ts"
 import { RemoteFailed } from "./RemoteFailed.ts"
 
 export interface RemoteFlags {
@@ -83,8 +84,16 @@ export const overHttp = Effect.fnUntraced(function* ({ ca, key, url }: RemoteNod
   const client = yield* HttpClient.HttpClient
   // The process ends after the command, which closes the connections.
   const init = fetchTrusting({ dialLimits: undefined, ca }).optionsFor(url)
+  const execute = Effect.fnUntraced(function* (request: HttpClientRequest.HttpClientRequest) {
+    const deadline = yield* CurrentDeadline
+    if (deadline === undefined) return yield* client.execute(request)
+    deadline.sends(request.body._tag === "Uint8Array" ? request.body.body.length : 0)
+    const watched = async (address: string | URL, options: RequestInit) => deadline.watch(await fetch(address, options))
+    // The client passes a URL, and needs no more of `fetch` than the call.
+    return yield* Effect.provideService(client.execute(request), FetchHttpClient.Fetch, watched as typeof fetch)
+  })
   const send = (request: HttpClientRequest.HttpClientRequest) =>
-    client.execute(request).pipe(
+    execute(request).pipe(
       Effect.mapError((error) => unreached(url, error)),
       Effect.provideService(FetchHttpClient.RequestInit, { ...init, redirect: "manual" }),
       Effect.provideService(HttpClient.TracerPropagationEnabled, false)

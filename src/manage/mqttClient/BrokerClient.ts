@@ -1,10 +1,11 @@
 // An ordinary MQTT client that connects, subscribes and publishes. `emqttd pub`, `sub`, `bench` and `copy` use it, and
 // `bridge test` does on a socket of its own. Each request gets exactly one response or fails, at the latest when the
-// broker has been silent for `timeoutMillis`.
+// broker has been silent for `timeoutMillis`, and has had the time to receive what was published.
 import { hostPort } from "../../base/platform/hostPort.ts"
 import { otherProtocol, portExpects } from "../../base/platform/outbound/otherProtocol.ts"
 import type { TcpSocket } from "../../base/platform/Tcp.ts"
 import { errorCode, errorMessage } from "../../base/std/errors.ts"
+import { millisAtMinimumRate } from "../../base/std/progress.ts"
 import { decodeAcknowledgement, writeAcknowledgement } from "../../mqtt/acknowledgement.ts"
 import { ByteReader } from "../../mqtt/ByteReader.ts"
 import { decodeConnack } from "../../mqtt/decodeConnack.ts"
@@ -62,11 +63,16 @@ type ReasonCodes = ReadonlyArray<number>
 
 const success: ReasonCodes = [0]
 
-type Waiter = Omit<PromiseWithResolvers<ReasonCodes>, "promise">
+interface Waiter extends Omit<PromiseWithResolvers<ReasonCodes>, "promise"> {
+  /** The response proves that this many bytes of PUBLISH packets have arrived. */
+  readonly proves: number
+}
 
 const timeoutMillis = 30_000
 /** After DISCONNECT, the broker has this time to close the connection. */
 const farewellMillis = 1_000
+/** The buffers of a slow link hold about this much, besides the packet that is being written. */
+const bufferedBytes = 256 * 1024
 /** Pending responses are stored by packet identifier. CONNACK has none, so it uses this key. */
 const connackKey = -1
 /** The broker numbers its own messages, so the key of a PUBREL is this plus its identifier. */
@@ -100,6 +106,14 @@ export class BrokerClient {
   private readonly writer: PacketWriter
   private keepAlive: ReturnType<typeof setInterval> | undefined
   private failure: BrokerFailed | undefined
+  private watchdog: ReturnType<typeof setTimeout> | undefined
+  /** When bytes last moved, or the wait began. A time of `performance.now`. */
+  private progressAt = 0
+  private publishedBytes = 0
+  private provedBytes = 0
+  private largestPublishBytes = 0
+  private isPaused = false
+  private isClosing = false
   private lastIdentifier = 0
   private isConnected = true
   private hasResponded = false
@@ -148,15 +162,15 @@ export class BrokerClient {
     client.isConnected = own !== undefined
     const hasTls = broker.tls !== undefined
     socket.once(hasTls ? "secureConnect" : "connect", () => client.isConnected = true)
-    socket.setTimeout(timeoutMillis, () => {
-      if (client.waiting.size + client.pings.length > 0) client.end("the broker does not respond", "ETIMEDOUT")
-    })
     socket.on("data", (chunk: Buffer) => client.onData(chunk))
-    socket.on("drain", () => client.writer.onDrain())
+    socket.on("drain", () => {
+      client.progressAt = performance.now()
+      client.writer.onDrain()
+    })
     socket.on("error", (error) => client.lost(error.message, errorCode(error), hasTls))
     socket.on("close", () => {
       client.lost("the broker closed the connection", "", hasTls)
-      client.closed.resolve()
+      client.onEnded()
     })
     const code = await client.logIn(encodeConnect({ ...session, username, password }))
     if (code !== 0) {
@@ -188,8 +202,7 @@ export class BrokerClient {
         },
         destroy: () => socket.destroy(),
         pause: () => socket.pause(),
-        resume: () => socket.resume(),
-        setTimeout: (millis, onIdle) => setTimeout(onIdle, millis).unref()
+        resume: () => socket.resume()
       },
       session,
       watch
@@ -226,7 +239,8 @@ export class BrokerClient {
     this.trace?.("sending PINGREQ")
     await new Promise<ReasonCodes>((resolve, reject) => {
       if (this.failure !== undefined) return reject(this.failure)
-      this.pings.push({ resolve, reject })
+      this.beginWait()
+      this.pings.push({ resolve, reject, proves: this.publishedBytes })
       this.writer.send(pingreq)
     })
   }
@@ -237,7 +251,10 @@ export class BrokerClient {
    */
   async publish(message: Message, now: number, topicAlias = 0, omitTopic = false): Promise<number> {
     const { qos } = message
-    if (this.writer.isFull) await this.writer.drained()
+    if (this.writer.isFull) {
+      this.beginWait()
+      await this.writer.drained()
+    }
     if (this.failure !== undefined) throw this.failure
     const packetIdentifier = this.nextIdentifier()
     const hop = {
@@ -255,6 +272,8 @@ export class BrokerClient {
     if (size > this.maximumPacketSize) return ReasonCode.PacketTooLarge
     this.trace?.(`sending PUBLISH (d0, ${described(message, packetIdentifier)})`)
     writePublish(this.writer.room(size), message, hop, now)
+    this.publishedBytes += size
+    this.largestPublishBytes = Math.max(this.largestPublishBytes, size)
     if (qos === 0) return 0
     const [code = 0] = await this.ackOf(packetIdentifier)
     return code
@@ -271,14 +290,20 @@ export class BrokerClient {
   }
 
   pause(): void {
+    this.isPaused = true
     this.socket.pause()
   }
 
   resume(): void {
+    if (this.isPaused) this.progressAt = performance.now()
+    this.isPaused = false
     this.socket.resume()
   }
 
-  /** Sends DISCONNECT after everything else. Resolves when the broker has closed the connection, or after a second. */
+  /**
+   * Sends DISCONNECT after everything else. Resolves when the broker has closed the connection, or has been silent for a
+   * second after the time for the upload.
+   */
   async close(reasonCode = 0, properties: PropertyList = []): Promise<void> {
     clearInterval(this.keepAlive)
     if (this.failure !== undefined) return
@@ -286,10 +311,42 @@ export class BrokerClient {
     this.onDelivery = () => {}
     this.writer.end()
     this.failure = new BrokerFailed(`${this.name}: closed`)
-    this.socket.resume()
+    this.resume()
     this.socket.end(encodeDisconnect(this.version, reasonCode, properties))
-    this.socket.setTimeout(farewellMillis, () => this.socket.destroy())
+    this.isClosing = true
+    this.progressAt = performance.now()
+    this.watchSilence()
     await this.closed.promise
+  }
+
+  private get isWaiting(): boolean {
+    return this.waiting.size + this.pings.length > 0 || this.writer.isAwaited || this.isClosing
+  }
+
+  private beginWait(): void {
+    if (!this.isWaiting) this.progressAt = performance.now()
+    this.watchdog ??= setTimeout(() => this.watchSilence(), timeoutMillis).unref()
+  }
+
+  /** The client cannot see how far an upload has come, so the broker gets the time for it at the minimum rate. */
+  private watchSilence(): void {
+    clearTimeout(this.watchdog)
+    this.watchdog = undefined
+    if (!this.isWaiting) return
+    const now = performance.now()
+    if (this.isPaused) this.progressAt = now
+    const unproved = Math.min(this.publishedBytes - this.provedBytes, this.largestPublishBytes + bufferedBytes)
+    const left = this.progressAt + (this.isClosing ? farewellMillis : timeoutMillis) + millisAtMinimumRate(unproved) -
+      now
+    if (left > 0) this.watchdog = setTimeout(() => this.watchSilence(), Math.min(left, timeoutMillis)).unref()
+    else if (this.isClosing) this.socket.destroy()
+    else this.end("the broker does not respond", "ETIMEDOUT")
+  }
+
+  private onEnded(): void {
+    this.isClosing = false
+    clearTimeout(this.watchdog)
+    this.closed.resolve()
   }
 
   private nextIdentifier(): number {
@@ -306,14 +363,20 @@ export class BrokerClient {
   private ackOf(key: number): Promise<ReasonCodes> {
     return new Promise((resolve, reject) => {
       if (this.failure !== undefined) return reject(this.failure)
-      this.waiting.set(key, { resolve, reject })
+      this.beginWait()
+      this.waiting.set(key, { resolve, reject, proves: key < pubrelKey ? this.publishedBytes : 0 })
     })
   }
 
   private onAck(key: number, codes: ReasonCodes): void {
     const waiter = this.waiting.get(key)
     this.waiting.delete(key)
-    waiter?.resolve(codes)
+    if (waiter !== undefined) this.settle(waiter, codes)
+  }
+
+  private settle({ proves, resolve }: Waiter, codes: ReasonCodes): void {
+    this.provedBytes = Math.max(this.provedBytes, proves)
+    resolve(codes)
   }
 
   private fail(error: BrokerFailed): void {
@@ -350,10 +413,11 @@ export class BrokerClient {
 
   onClosed(reason: string): void {
     this.end(reason, "")
-    this.closed.resolve()
+    this.onEnded()
   }
 
   onData(chunk: Buffer): void {
+    this.progressAt = performance.now()
     const expects = this.hasResponded ? undefined : otherProtocol(chunk)
     if (expects !== undefined) {
       this.fail(new BrokerFailed(`${this.name}: ${portExpects[expects]}`, { _tag: "WrongPort", expects }))
@@ -394,7 +458,9 @@ export class BrokerClient {
       }
       case PacketType.Pingresp: {
         this.trace?.("received PINGRESP")
-        for (const { resolve } of this.pings.splice(0)) resolve(success)
+        // A PINGRESP proves only what came before the oldest PINGREQ.
+        const proves = this.pings[0]?.proves ?? 0
+        for (const ping of this.pings.splice(0)) this.settle({ ...ping, proves }, success)
         return
       }
       case PacketType.Disconnect: {
@@ -498,7 +564,6 @@ interface ClientSocket {
   destroy(): void
   pause(): void
   resume(): void
-  setTimeout(idleMillis: number, onIdle: () => void): void
 }
 
 /** Writes the packets of a client to its socket. All packets of one turn of the event loop go out in one write. */
@@ -535,6 +600,10 @@ class PacketWriter {
 
   send(packet: Buffer): void {
     this.room(packet.length).append(packet, 0, packet.length)
+  }
+
+  get isAwaited(): boolean {
+    return this.drains.length > 0
   }
 
   drained(): Promise<void> {

@@ -3,6 +3,7 @@
 import type { Socket } from "node:net"
 import { connectionReason } from "../../../base/platform/outbound/dialFailure.ts"
 import { errorMessage } from "../../../base/std/errors.ts"
+import { deadlineAfter, UploadTimes } from "../../../base/std/progress.ts"
 import { failureOf, type KafkaFailed, kafkaFailed, VersionMissing } from "./KafkaFailed.ts"
 import { apiVersions, type KafkaRequest, shouldClientThrottle } from "./wire.ts"
 
@@ -21,7 +22,9 @@ interface Pending {
   readonly largestBytes: number
   readonly resolve: (body: Buffer) => void
   readonly reject: (failure: KafkaFailed) => void
-  timer: ReturnType<typeof setTimeout>
+  readonly timeoutMillis: number
+  readonly uploadMillis: number
+  readonly name: string
 }
 
 /** An alert or a handshake. As the size of a response, it would mean more than 300 MB. */
@@ -50,6 +53,10 @@ export class KafkaConnection {
   /** The bytes that `read` waits for. */
   private needed = 4
   private throttledUntil = 0
+  /** Responses come in order, so only the oldest request has a deadline. It is a time of `performance.now`. */
+  private deadline = 0
+  private timer: ReturnType<typeof setTimeout> | undefined
+  private readonly uploads = new UploadTimes()
   private idleTimer: ReturnType<typeof setTimeout> | undefined
   private drained: (() => void) | undefined
 
@@ -96,10 +103,8 @@ export class KafkaConnection {
     clearTimeout(this.idleTimer)
     this.socket.destroy()
     this.chunks = []
-    for (const { reject, timer } of this.pending.splice(0)) {
-      clearTimeout(timer)
-      reject(failure)
-    }
+    clearTimeout(this.timer)
+    for (const { reject } of this.pending.splice(0)) reject(failure)
     this.drained?.()
     return failure
   }
@@ -132,7 +137,7 @@ export class KafkaConnection {
     throw new VersionMissing({ kind: "setting", code: 0, codeName: "", message })
   }
 
-  private exchange(request: KafkaRequest<unknown>, version: number, body: Buffer, timeoutMillis: number) {
+  private async exchange(request: KafkaRequest<unknown>, version: number, body: Buffer, timeoutMillis: number) {
     const correlationId = this.lastCorrelationId = (this.lastCorrelationId + 1) & 0x7fffffff
     const frame = Buffer.allocUnsafe(headBytes + body.length)
     frame.writeInt32BE(frame.length - 4, 0)
@@ -143,26 +148,42 @@ export class KafkaConnection {
     frame.write(clientId, 14)
     frame.set(body, headBytes)
     clearTimeout(this.idleTimer)
-    return new Promise<Buffer>((resolve, reject) => {
-      const expire = () => {
-        const left = this.throttledUntil === 0 ? 0 : this.throttledUntil + timeoutMillis - performance.now()
-        if (left > 0) pending.timer = setTimeout(expire, left)
-        else this.close(this.unavailable(`no response to ${request.name} within ${Math.round(timeoutMillis)} ms`))
-      }
-      const largestBytes = request.lane === "fetch" ? largestFetchBytes : largestControlBytes
-      const pending: Pending = {
+    const { name } = request
+    const largestBytes = request.lane === "fetch" ? largestFetchBytes : largestControlBytes
+    const [start, uploadMillis] = [performance.now(), this.uploads.millisFor(body.length)]
+    const response = await new Promise<Buffer>((resolve, reject) => {
+      const count = this.pending.push({
         correlationId,
         largestBytes,
+        name,
         resolve,
         reject,
-        timer: setTimeout(expire, timeoutMillis)
-      }
-      this.pending.push(pending)
+        timeoutMillis,
+        uploadMillis
+      })
+      if (count === 1) this.awaitOldest()
       this.socket.write(frame)
     })
+    this.uploads.completed(body.length, performance.now() - start)
+    return response
+  }
+
+  private awaitOldest(): void {
+    clearTimeout(this.timer)
+    const [oldest] = this.pending
+    if (oldest === undefined) return
+    const millis = oldest.timeoutMillis + oldest.uploadMillis
+    this.deadline = performance.now() + millis
+    const expire = () => {
+      const left = Math.max(this.deadline, this.throttledUntil && this.throttledUntil + millis) - performance.now()
+      if (left > 0) return void (this.timer = setTimeout(expire, left))
+      this.close(this.unavailable(`no response to ${oldest.name} within ${Math.round(oldest.timeoutMillis)} ms`))
+    }
+    this.timer = setTimeout(expire, millis)
   }
 
   private read(chunk: Buffer): void {
+    this.deadline = deadlineAfter(chunk.length, this.deadline, performance.now(), this.pending[0]?.timeoutMillis ?? 0)
     this.chunks.push(chunk)
     this.buffered += chunk.length
     while (this.failure === undefined && this.buffered >= this.needed) {
@@ -183,7 +204,7 @@ export class KafkaConnection {
       this.chunks = this.buffered === 0 ? [] : [bytes.subarray(4 + size)]
       this.needed = 4
       this.pending.shift()
-      clearTimeout(first.timer)
+      this.awaitOldest()
       first.resolve(bytes.subarray(8, 4 + size))
       if (this.pending.length > 0) continue
       this.idleTimer = setTimeout(() => this.close(), idleMillis)

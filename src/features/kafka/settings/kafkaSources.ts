@@ -57,7 +57,7 @@ const fields = {
     The source skips a record whose timestamp is older than this, {range}. Any other message expires at that age, also
     in a queue or as a retained message.`,
   timeoutMillis: setting("timeout", "Time limit", duration("100ms", "10m"), "10s")`
-    Time limit for one request, {range}.`,
+    Time limit for the response to one request, and for a pause within it, {range}.`,
   maxDeadLetters: setting("max_dead_letters", "Dead letters to keep", integer(1, 100_000), 10_000)`
     Records that cannot become a message and that the source keeps, {range}. Then it drops the oldest and raises an
     alert.`,

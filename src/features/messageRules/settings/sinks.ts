@@ -64,7 +64,8 @@ const forWriting = {
   batchMillis: setting("batch_time", "Time to fill a batch", duration("1ms", "1m", "0s"), "100ms")`
     How long a result waits for others to make a batch, {range}. "0s" = not at all.`,
   timeoutMillis: setting("timeout", "Time limit", duration("100ms", "10m"), "10s")`
-    Time limit for one request, {range}.`,
+    Time limit for the response to one request, {range}. The time for its upload is added, so a large batch also passes
+    a slow link.`,
   poolSize,
   retryMinMillis: setting("retry_min", "First retry pause", duration("100ms", "1h"), "1s")`
     The first pause after a failure, {range}. It grows with each further failure.`,

@@ -5,6 +5,7 @@ import { Effect } from "effect"
 import { readPem } from "../../../access/readText.ts"
 import { canSkipVerification, fetchTrusting } from "../../../base/platform/outbound/fetchTrusting.ts"
 import { beginningOf, isValidHeader, requestError, retryAfter } from "../../../base/platform/outbound/httpExchange.ts"
+import { UploadTimes } from "../../../base/std/progress.ts"
 import { shownAddress } from "../../../config/shownAddress.ts"
 import { headersOf, withoutSecrets } from "../../../config/webSecrets.ts"
 import type { SinkSettings } from "../settings/sinks.ts"
@@ -52,6 +53,24 @@ export const openHttp = Effect.fnUntraced(function* (settings: SinkSettings, cla
     }),
     (opened) => Effect.sync(() => opened.close())
   )
+  const uploads = new UploadTimes()
+  const inTime = async (request: HttpSend, signal: AbortSignal) => {
+    const bytes = Buffer.byteLength(request.body ?? "")
+    const start = performance.now()
+    const late = AbortSignal.timeout(settings.timeoutMillis + uploads.millisFor(bytes))
+    try {
+      const response = await exchange(request, AbortSignal.any([signal, late]))
+      // A service may refuse a request before it has read the body.
+      if (response.status < 300) uploads.completed(bytes, performance.now() - start)
+      return response
+    } catch (error) {
+      if (late.aborted) {
+        uploads.timedOut()
+        trusting.dropKept()
+      }
+      throw error
+    }
+  }
   const exchange = async ({ body, headers, url }: HttpSend, signal: AbortSignal) => {
     const response = await trusting.fetch(url, {
       ...trusting.optionsFor(url),
@@ -60,7 +79,7 @@ export const openHttp = Effect.fnUntraced(function* (settings: SinkSettings, cla
       headers: headers.map(([key, value]) => [key, value] as [string, string]),
       body: typeof body === "object" ? new Uint8Array(body) : body ?? null,
       redirect: "manual",
-      signal: AbortSignal.any([signal, AbortSignal.timeout(settings.timeoutMillis)])
+      signal
     })
     if (response.ok) await response.body?.cancel()
     return {
@@ -74,7 +93,7 @@ export const openHttp = Effect.fnUntraced(function* (settings: SinkSettings, cla
     const error = errorOf(request)
     if (error !== undefined) return yield* failed("setting", error)
     const response = yield* Effect.tryPromise({
-      try: (signal) => exchange(request, signal),
+      try: (signal) => inTime(request, signal),
       catch: (error) => failed("passing", requestError(error))
     })
     const verdict = classify(response)

@@ -3,27 +3,56 @@
 import { type Cause, Effect, type Scope, Semaphore } from "effect"
 import type { BackendFailure, ServerError } from "../../../access/backends/Backend.ts"
 import { ConnectionPool, type DatabaseConnection } from "../../../access/backends/ConnectionPool.ts"
+import { monotonicMillis } from "../../../base/otp/monotonicMillis.ts"
+import { sumOf } from "../../../base/std/collections.ts"
+import { UploadTimes } from "../../../base/std/progress.ts"
 import type { SinkSettings } from "../settings/sinks.ts"
 import { SinkFailed, sinkFailed, type Verdict } from "../Sink.ts"
 
 const isAboutData = ({ reasons }: Cause.Cause<SinkFailed>): boolean =>
   reasons.find((reason) => reason._tag === "Fail")?.error.kind === "data"
 
+/** The drivers limit the time for connecting, but not all steps of their login. */
+const loginSteps = 3
+
+/** The protocols need a few bytes besides each value. */
+const sizeOf = (value: unknown): number =>
+  8 + (typeof value === "string" || value instanceof Uint8Array ? Buffer.byteLength(value) : 0)
+
 export const sinkPool = Effect.fnUntraced(function* <C extends DatabaseConnection>(
   { name, poolSize, timeoutMillis }: SinkSettings,
   open: Effect.Effect<C, SinkFailed, Scope.Scope>
 ) {
-  const pool = new ConnectionPool(open, isAboutData)
+  const within = (millis: number) =>
+    Effect.timeoutOrElse({
+      duration: millis,
+      orElse: () => {
+        uploads.timedOut()
+        return Effect.fail(new SinkFailed({ kind: "passing", message: `sinks.${name}: no response in ${millis} ms` }))
+      }
+    })
+  const uploads = new UploadTimes()
+  const pool = new ConnectionPool(within(loginSteps * timeoutMillis)(open), isAboutData)
   const slots = Semaphore.makeUnsafe(poolSize)
   yield* Effect.addFinalizer(() => pool.close)
-  const inTime = Effect.timeoutOrElse({
-    duration: timeoutMillis,
-    orElse: () =>
-      Effect.fail(new SinkFailed({ kind: "passing", message: `sinks.${name}: no response in ${timeoutMillis} ms` }))
+  const inTime = Effect.fnUntraced(function* <A>(work: Effect.Effect<A, SinkFailed>, bytes: number) {
+    const start = yield* monotonicMillis
+    const result = yield* within(timeoutMillis + uploads.millisFor(bytes))(work)
+    uploads.completed(bytes, (yield* monotonicMillis) - start)
+    return result
   })
-  const use = <A>(work: (connection: C) => Effect.Effect<A, SinkFailed>): Effect.Effect<A, SinkFailed> =>
+  /** `values` are those that the work sends. */
+  const use = <A>(
+    work: (connection: C) => Effect.Effect<A, SinkFailed>,
+    values: ReadonlyArray<unknown> = []
+  ): Effect.Effect<A, SinkFailed> =>
     slots.withPermit(
-      Effect.uninterruptibleMask((restore) => pool.borrow((connection) => restore(inTime(work(connection)))))
+      Effect.uninterruptibleMask((restore) =>
+        pool.borrow((connection) => restore(inTime(work(connection), sumOf(values, sizeOf))))
+      )
+    ).pipe(
+      // After a failover, the idle connections are dead too.
+      Effect.tapError(({ kind }) => kind === "passing" ? pool.dropIdle : Effect.void)
     )
   return { use }
 })

@@ -9,6 +9,7 @@ import { kafkaErrors, kafkaFields } from "../../../../src/features/kafka/setting
 import { openKafka } from "../../../../src/features/kafka/client/KafkaClient.ts"
 import { metadata, topicIds } from "../../../../src/features/kafka/client/wire.ts"
 import { freePort } from "../../../support/freePort.ts"
+import { Relay } from "../../../support/Relay.ts"
 import { denying, failureIn, fresh, openTestClient, patience, run, settingsOf } from "./openTestClient.ts"
 
 const int = (bytes: number, value: number) => {
@@ -92,6 +93,15 @@ describe("a Kafka node", () => {
       expect((await failureIn(client.requestAny(topicIds([]), patience))).message).toContain("needs version 12")
     }
     expect([tries > 0, hanging.sockets.length]).toEqual([true, tries])
+  })
+
+  it("behind a slow link may need longer than the time limit for a response", async () => {
+    const padding = Buffer.alloc(80_000)
+    const { port } = await imitate((request) => [...itself(request), padding])
+    const relay = await Relay.start(port, { bytesPerSecond: 16_000 })
+    onTestFinished(() => relay.close())
+    await run(openTestClient({ brokers: [relay.host] }).requestAny(anyRequest, 3_000))
+    expect([relay.connections, relay.passed.down > padding.length]).toEqual([1, true])
   })
 
   const throttling = async (millis: number, metadataVersions = [0, 8]) => {

@@ -78,8 +78,8 @@ export const openSink: OpenSink = Effect.fnUntraced(function* (settings) {
         let isCareful = false
         const send = (commands: ReadonlyArray<ReadonlyArray<string | Buffer>>) => {
           const all = isCareful
-            ? eachAlone(commands, (one) => connections.use(({ command }) => written(command(one))))
-            : connections.use(({ command }) => together(commands, (one) => written(command(one))))
+            ? eachAlone(commands, (one) => connections.use(({ command }) => written(command(one)), one))
+            : connections.use(({ command }) => together(commands, (one) => written(command(one))), commands.flat())
           return all.pipe(
             Effect.tap(Effect.sync(() => isCareful = false)),
             Effect.tapError(({ kind }) => Effect.sync(() => isCareful = kind !== "data"))

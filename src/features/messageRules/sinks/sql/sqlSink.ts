@@ -108,7 +108,8 @@ export const openSqlSink = Effect.fnUntraced(function* <Connection extends Datab
             const together = (some: ReadonlyArray<ReadonlyArray<Parameter | null>>) => {
               const parameters: Array<Parameter | null> = []
               for (const row of some) parameters.push(...row)
-              return connections.use((connection) => run(connection, sqlOf(some.length), parameters))
+              const sql = sqlOf(some.length)
+              return connections.use((connection) => run(connection, sql, parameters), [sql, ...parameters])
             }
             yield* writeFitting(
               name,
