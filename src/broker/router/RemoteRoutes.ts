@@ -6,6 +6,7 @@ import type { TopicName } from "../../mqtt/TopicTable.ts"
 import type { Waiter } from "../../store/Journal.ts"
 import { noOtherMembers, type OtherMembers } from "./Queues.ts"
 import type { SharedGroup } from "./SharedGroup.ts"
+import type { Subscription } from "./Subscription.ts"
 
 /** The strongest delivery guarantee that the subscriptions of a filter need. Shared subscriptions do not count. */
 export const RouteLevel = {
@@ -86,6 +87,11 @@ export interface RemoteRoutes {
   holdsConnect(connection: { wake(): void }): boolean
   /** Returns true if the first SUBSCRIBE of a connection has to wait for a batch. Then `resume` is called later. */
   holdsSubscribe(resume: () => void): boolean
+  /**
+   * Returns true if another node may lack the route of one of these subscriptions. Then `known` is called when all have
+   * it, or after a second.
+   */
+  awaitsRoutes(subscriptions: ReadonlyArray<Subscription>, known: () => void): boolean
   /** A member has joined or left this shared group. With `size` 0 the group is gone. */
   groupChanged(group: SharedGroup): void
   readonly otherMembers: OtherMembers
@@ -109,6 +115,7 @@ export const noRemoteRoutes: RemoteRoutes = {
   changed: () => {},
   holdsConnect: () => false,
   holdsSubscribe: () => false,
+  awaitsRoutes: () => false,
   groupChanged: () => {},
   otherMembers: noOtherMembers,
   replaced: () => {}

@@ -1,5 +1,5 @@
 // CONNACK, SUBACK and UNSUBACK of a durable session wait here until the store has committed the changes that they
-// confirm. Plain state of one Session. Acks leave in the order in which they came. While the store
+// confirm. A SUBACK also waits for the other nodes. Plain state of one Session. Acks leave in the order in which they came. While the store
 // accepts no changes, they leave as refusals.
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { Journal, Waiter } from "../../store/Journal.ts"
@@ -16,6 +16,8 @@ export interface HeldAck {
    * this connection.
    */
   readonly undo?: Extract<SessionCommand, { readonly _tag: "Detach" }>
+  /** True until the other nodes have the routes of the subscriptions. */
+  awaitsRoutes?: boolean
 }
 
 export const noReplays: HeldAck["replays"] = []
@@ -36,6 +38,7 @@ export class HeldAcks {
 
   hold(ack: HeldAck, batch: number): void {
     this.held.push({ ack, batch })
+    if (ack.awaitsRoutes === true && batch <= this.journal.committed) return
     // If the store accepts no changes, the next turn refuses the ack.
     if (this.journal.failing === null) this.journal.wait(this.owner)
     else this.owner.wake()
@@ -46,12 +49,12 @@ export class HeldAcks {
     const ready: Array<HeldAck> = []
     const left: typeof this.held = []
     for (const one of this.held) {
-      if (left.length === 0 && one.batch <= committed) ready.push(one.ack)
-      else if (failing === null) left.push(one)
+      if (left.length === 0 && one.batch <= committed && one.ack.awaitsRoutes !== true) ready.push(one.ack)
+      else if (failing === null || one.batch <= committed) left.push(one)
       else ready.push(refused(one.ack))
     }
     this.held = left
-    if (left.length > 0) this.journal.wait(this.owner)
+    if (left.some(({ batch }) => batch > committed)) this.journal.wait(this.owner)
     return ready
   }
 }

@@ -1,6 +1,6 @@
 // Lets new clients go on in batches while many of them connect to a large cluster. One pacer holds CONNECT packets, and
 // one holds first SUBSCRIBE packets. All claims and routes of a batch reach each peer in one write, and all nodes begin
-// their batches on the same beat. The SUBACK is delayed too, so the client never relies on a route that was not sent.
+// their batches on the same beat.
 // Nobody waits on a quiet node or in a small cluster. Nobody waits for longer than one beat.
 import { untilBeat } from "../../base/otp/beats.ts"
 import { tickMillisAt } from "../../config/crowding.ts"

@@ -3,9 +3,10 @@
 // publisher's turn, and arrive in the cluster's turn. Invariants: a peer's message is delivered to the sessions of this
 // node. The message goes on to another node only if no local member of a shared group can take it. In the whole
 // cluster, one member of a shared group gets a message.
+import { SetOnce } from "../../base/std/hooks.ts"
 import { invariant } from "../../base/std/invariant.ts"
 import { hasDurableSubscriber } from "../../broker/router/Matches.ts"
-import { noQueues } from "../../broker/router/Queues.ts"
+import { groupKey, noQueues } from "../../broker/router/Queues.ts"
 import {
   type Forward,
   type ForwardResult,
@@ -15,6 +16,7 @@ import {
   RouteLevel
 } from "../../broker/router/RemoteRoutes.ts"
 import type { SharedGroup } from "../../broker/router/SharedGroup.ts"
+import type { Subscription } from "../../broker/router/Subscription.ts"
 import type { SharedStrategy } from "../../config/Settings.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { TopicName } from "../../mqtt/TopicTable.ts"
@@ -44,6 +46,7 @@ import {
 } from "./makeRouteParts.ts"
 import type { QueueRelay } from "./QueueRelay.ts"
 import type { RemoteGroup } from "./RemoteTable.ts"
+import type { RouteBarrier } from "./RouteBarrier.ts"
 import type { RouteExchange } from "./RouteExchange.ts"
 import { backlogBit, groupState, isGroupKey } from "./routeRows.ts"
 import { here, SharedPick } from "./SharedPick.ts"
@@ -71,6 +74,8 @@ export class ClusterRoutes implements RemoteRoutes, Routing, BusPart {
   readonly forwarder: Forwarder
   readonly otherMembers: QueueRelay
   readonly members: KnownMembers
+  /** It is set before the first link is up. */
+  readonly barrier = new SetOnce<RouteBarrier>()
   /** The result of `publish`, used again for each message. */
   private readonly result = { receivers: 0, forward: null as Forward | null }
   private readonly options: ClusterRoutesOptions
@@ -169,6 +174,12 @@ export class ClusterRoutes implements RemoteRoutes, Routing, BusPart {
 
   holdsSubscribe(resume: () => void): boolean {
     return this.subscribes.holds(resume, this.options.bus.peers.size, this.options.now())
+  }
+
+  awaitsRoutes(subscriptions: ReadonlyArray<Subscription>, known: () => void): boolean {
+    const keys = subscriptions.filter(({ local, stream }) => !local && stream === undefined)
+      .map(({ filter, group }) => group === undefined ? filter : groupKey(group, filter))
+    return this.barrier.value?.holds(keys, known) === true
   }
 
   /** Shared groups do not report when a member connects or disconnects. So each tick compares the counts. */

@@ -103,6 +103,8 @@ export const everything = "#"
 
 /** How many frames of a complete set are sent in one turn. */
 const framesAtATime = 8
+/** With more changes than this, it is cheaper to ask a peer than to search them. */
+const searchedChanges = 64
 /** The interval at which each peer gets a digest, so that it notices missing changes. */
 const digestMillis = 10_000
 
@@ -153,6 +155,15 @@ export class RouteExchange implements BusPart, MembersListener {
 
   get hasChanges(): boolean {
     return this.changed.size > 0
+  }
+
+  /** False if a peer that has this version of the set has the present state of these rows. */
+  mayLack(version: number, keys: ReadonlyArray<string>): boolean {
+    const { own } = this
+    if (keys.some((key) => this.changed.has(key) && this.options.own.stateOf(key) !== own.get(key))) return true
+    if (version === own.version) return false
+    const changed = own.version - version > searchedChanges ? undefined : own.changedSince(version)
+    return keys.some((key) => changed?.has(key) !== false)
   }
 
   /** Sends the changes. Called at the end of a turn. */

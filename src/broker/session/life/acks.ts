@@ -17,7 +17,7 @@ export interface AckingSession extends SessionWithWill, Omit<StateSession, "inCl
 export const sendAck = (session: AckingSession, ack: HeldAck, batch = 0): void => {
   const { journal } = session.services
   const needed = ack.connection.asksMore === true ? 0 : Math.max(batch, session.durable?.changedIn ?? 0)
-  if (session.heldAcks === null && needed <= journal.committed) return give(session, ack)
+  if (session.heldAcks === null && needed <= journal.committed && ack.awaitsRoutes !== true) return give(session, ack)
   session.heldAcks ??= new HeldAcks(journal, session)
   session.heldAcks.hold(ack, needed)
 }

@@ -1,6 +1,6 @@
 // Carries out SUBSCRIBE and UNSUBSCRIBE for a session, whether the client or an administrator sends them. The session
 // calls this in its turn. SUBACK and UNSUBACK follow once the router has the change, and the store too if
-// the session is durable.
+// the session is durable. SUBACK also waits for the other nodes, so that the client misses no reply to its next message.
 import type { Settings } from "../../../config/Settings.ts"
 import { clientLimit } from "../../../metrics/generalAlerts.ts"
 import { limitAlertOf } from "../../../metrics/ledger/limitAlertOf.ts"
@@ -21,6 +21,7 @@ import { noteSubscriptions } from "../access/applyRules.ts"
 import { isSameClient } from "../access/denials.ts"
 import type { SessionOfClient } from "../access/lastClient.ts"
 import { AdministratorRequest, type Requester, type SessionCommand } from "../ClientConnection.ts"
+import type { HeldAck } from "../HeldAcks.ts"
 import { type AckingSession, sendAck } from "../life/acks.ts"
 import { expectReplay, restoreOwed } from "../life/lastValues.ts"
 import { isWithinTenant, unmountedFilter } from "../mountpoint.ts"
@@ -87,8 +88,12 @@ export const subscribed = (
   }
   for (const subscription of replays) if (subscription.stream === undefined) expectReplay(session, subscription)
   record(session, "subscribed", connection, topicFilters)
-  // [MQTT-3.8.4-1] [MQTT5-3.8.4-1] [MQTT5-3.8.4-2]
-  sendAck(session, { connection, event: { _tag: "Subscribed", packetIdentifier, reasonCodes }, replays })
+  const ack: HeldAck = { connection, event: { _tag: "Subscribed", packetIdentifier, reasonCodes }, replays }
+  ack.awaitsRoutes = session.services.router.remote.awaitsRoutes(granted, () => {
+    ack.awaitsRoutes = false
+    session.wake()
+  })
+  sendAck(session, ack) // [MQTT-3.8.4-1] [MQTT5-3.8.4-1] [MQTT5-3.8.4-2]
 }
 
 export const unsubscribe = (session: SubscribingSession, connection: Requester, packet: Unsubscribe): void => {
