@@ -150,6 +150,11 @@ export interface Bus {
    * `writable`.
    */
   isCongested(peer: string): boolean
+  /**
+   * The last time at which the link has carried at least the minimum rate, in either direction. Heartbeats and gossip
+   * are less than that. Undefined if it has not, or if there is no link.
+   */
+  movedAt?(peer: string): number | undefined
 }
 
 /** A part of the cluster. It gets the frames of the kinds that it has registered. */

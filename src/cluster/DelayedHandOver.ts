@@ -38,7 +38,7 @@ interface Chunk {
   messages: ReadonlyArray<DelayedMessage>
   /** The batch that stores the intent. */
   readonly batch: number
-  readonly packedAt: number
+  packedAt: number
   sentAt: number
 }
 
@@ -104,9 +104,11 @@ export class DelayedHandOver implements BusPart {
   }
 
   tick(): void {
-    const { journal, log, now } = this.options
+    const { journal, log, now, requests } = this.options
     const chunk = this.chunk ??= this.pack()
     if (chunk === undefined) return
+    // A slow link may still carry the chunk, and a repeat would only queue up behind it.
+    if (chunk.sentAt > 0 && requests.isBehind(chunk.successor)) return void (chunk.packedAt = chunk.sentAt = now())
     if (now() - chunk.packedAt >= timeoutMillis && !this.awaitsSuccessor(chunk)) {
       const fields = { node: chunk.successor, messages: chunk.messages.length }
       log.warning(

@@ -60,6 +60,7 @@ const departing = (...others: ReadonlyArray<string>) => {
     members: { present: ["a", "b", ...others] },
     now: () => network.now,
     moveMillis: 2_000,
+    requests: { delayOf: () => 0 },
     post: (task) => task(),
     ownership: () => ownership,
     absent: () => new Set(),
@@ -185,6 +186,7 @@ describe("HandOver", () => {
       },
       now: () => 0,
       moveMillis: 1_000,
+      requests: { delayOf: () => 0 },
       done: (moved) => (result = moved)
     })
     handOver.fill()

@@ -69,6 +69,15 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
     expectMembersOfPeers(prepared)
   }
   serveWorkers(node)
+  const routeBarrier = new RouteBarrier({
+    bus: links,
+    routes: routes.routes,
+    requests: node.requests,
+    post: (task) => node.cluster.post(task),
+    now: () => services.scheduler.now
+  })
+  node.cluster.add(routeBarrier)
+  routes.barrier.set(routeBarrier)
   const outboxes = outboxState(store, prepared)
   yield* outboxes.restore
   if (routes.members.expectsPeers) prepared.merge.begin(services.publish.hooks)
@@ -87,12 +96,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
       return lifecycle.state
     },
     outboxes,
-    routeBarrier: new RouteBarrier({
-      bus: links,
-      routes: routes.routes,
-      requests: node.requests,
-      post: (task) => node.cluster.post(task)
-    }),
+    routeBarrier,
     leaving,
     handOverOfRecords,
     connect: connect(node, core),
@@ -196,7 +200,11 @@ const startDelayedHandOver = Effect.fnUntraced(function* (
     held: () => delayed.size,
     move: Effect.fnUntraced(function* (receivers: Receivers) {
       part.candidates = receivers
-      yield* untilNone(() => receivers().length === 0 ? 0 : delayed.size, settings.cluster.takeoverTimeoutMillis)
+      yield* untilNone(
+        () => receivers().length === 0 ? 0 : delayed.size,
+        settings.cluster.takeoverTimeoutMillis,
+        () => node.requests.isAnyBehind()
+      )
       // An acknowledgement must not be known elsewhere while a crash of this node could still lose its messages.
       if (delayed.size === 0) yield* Effect.promise(() => part.passAcks(receivers()))
     }, Effect.ensuring(Effect.sync(() => part.candidates = undefined)))

@@ -8,6 +8,7 @@ import type { TcpSocket } from "../../base/platform/Tcp.ts"
 import { errorMessage } from "../../base/std/errors.ts"
 import type { SetOnce } from "../../base/std/hooks.ts"
 import { BrokenInvariant } from "../../base/std/invariant.ts"
+import { minimumBytesPerSecond } from "../../base/std/progress.ts"
 import { largestListBytes } from "../../config/guard/filesFolder.ts"
 import { FrameKind, type Parts, type Peer } from "../Bus.ts"
 import { BodyReader, BodyWriter } from "../frameBody.ts"
@@ -45,6 +46,9 @@ const longestRecordFrame = largestListBytes + 256 * 1024
 const inboxBytes = 4 * 1024 * 1024
 /** How long a closed link may send its last bytes, in ms. */
 export const lastBytesMillis = 1_000
+/** A busy link reports and measures its progress at this interval, in ms. */
+const progressMillis = 500
+const progressBytes = minimumBytesPerSecond * progressMillis / 1_000
 
 export interface Objection {
   readonly code: Refusal
@@ -121,6 +125,8 @@ export class Link {
   /** True when the socket is closed. */
   gone = false
   lastHeard: number
+  /** See `Bus.movedAt`. */
+  movedAt: number | undefined = undefined
   queue: SendQueue
   /** Flags for the lists of the owner. Only the owner uses them. */
   isWoken = false
@@ -156,6 +162,12 @@ export class Link {
   private writtenBefore = 0
   private lastSpoke: number
   private beatAt = 0
+  private measureAt = 0
+  /** The bytes that the other node has received, as far as it has reported them. */
+  private bytesDelivered = 0
+  /** `bytesReceived` and `bytesDelivered` at the last measurement. */
+  private receivedBefore = 0
+  private deliveredBefore = 0
 
   constructor(owner: LinkOwner, role: Role, socket: TcpSocket, now: number) {
     this.owner = owner
@@ -248,9 +260,20 @@ export class Link {
       this.writtenBefore = this.queue.written
       this.lastSpoke = now
     }
+    if (now >= this.measureAt) this.measureProgress(now)
     if (now < this.beatAt) return
     this.beatAt = nextBeat(now, heartbeatMillis)
     if (now - this.lastSpoke >= heartbeatMillis / 4) this.tellCredit()
+  }
+
+  /** A sender cannot see its bytes leave the kernel's buffer, so the receiver reports them. */
+  private measureProgress(now: number): void {
+    const hasReceived = this.bytesReceived - this.receivedBefore >= progressBytes
+    if (hasReceived || this.bytesDelivered - this.deliveredBefore >= progressBytes) this.movedAt = this.lastHeard
+    if (hasReceived) this.tellCredit()
+    this.receivedBefore = this.bytesReceived
+    this.deliveredBefore = this.bytesDelivered
+    this.measureAt = nextBeat(now, progressMillis)
   }
 
   flush(): void {
@@ -297,7 +320,7 @@ export class Link {
   private take(parts: Parts, kind: number, body: Buffer): void {
     if (this.phase === "up") {
       if (needsCredit(kind)) this.handled += frameHeaderBytes + body.length
-      if (kind === FrameKind.Credit) return this.credited(new BodyReader(body).uint64())
+      if (kind === FrameKind.Credit) return this.credited(body)
       if (kind === FrameKind.Refused) return this.refusedBy(body)
       // The compiler knows only the kinds of this version. The parts ignore unknown ones.
       if (this.peer === undefined || kind <= FrameKind.Credit) return
@@ -473,14 +496,19 @@ export class Link {
     this.close("refused by the other node", this.lastHeard)
   }
 
-  private credited(handled: number): void {
+  /** The body has the bytes that were handled. The bytes that were received may follow. */
+  private credited(body: Buffer): void {
+    const reader = new BodyReader(body)
+    const handled = reader.uint64()
+    this.bytesDelivered = body.length > 8 ? reader.uint64() : handled
     this.queue.credit(handled)
     this.owner.unflushed(this)
   }
 
   private tellCredit(): void {
     this.creditedUpTo = this.handled
-    if (this.queue.push(FrameKind.Credit, new BodyWriter(8).uint64(this.handled).written())) this.owner.unflushed(this)
+    const body = new BodyWriter(16).uint64(this.handled).uint64(this.bytesReceived).written()
+    if (this.queue.push(FrameKind.Credit, body)) this.owner.unflushed(this)
   }
 
   /** Sends a frame of the handshake at once. */

@@ -200,6 +200,10 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
     return link?.phase !== "up" || link.queue.isCongested
   }
 
+  movedAt(peer: string): number | undefined {
+    return this.byName.get(peer)?.movedAt
+  }
+
   /** Closes the link to a node, if there is one. This node then connects again. */
   drop(name: string, reason: string): void {
     this.byName.get(name)?.close(reason, this.options.scheduler.now)

@@ -307,9 +307,10 @@ export class Membership implements BusPart, Members {
       now,
       late,
       (number, probe) => this.probeThroughOthers(number, probe.member),
-      ({ epoch, member }) => {
+      ({ epoch, member, startedAt }) => {
         const known = this.table.get(member)
-        if (known?.status === "alive" && known.epoch === epoch) {
+        // A probe can wait behind bulk data on a slow link. Then that data proves that the member is alive.
+        if (known?.status === "alive" && known.epoch === epoch && !this.hasMovedSince(member, startedAt)) {
           this.learn({ ...this.table.entryOf(known, now), status: "suspect" })
         }
       }
@@ -469,10 +470,15 @@ export class Membership implements BusPart, Members {
     return this.options.suspicionTimeoutMillis * Math.max(1, Math.log10(this.table.presentCount))
   }
 
+  private hasMovedSince(name: string, time: number): boolean {
+    return (this.bus.movedAt?.(name) ?? -Infinity) > time
+  }
+
   private declareDead(now: number): void {
     const { suspicionMillis } = this
     for (const member of this.suspects) {
-      if (now - member.since < suspicionMillis && !this.refusing.has(member.name)) continue
+      const mayObject = now - member.since < suspicionMillis || this.hasMovedSince(member.name, now - suspicionMillis)
+      if (mayObject && !this.refusing.has(member.name)) continue
       this.learn({ ...this.table.entryOf(member, now), status: "dead" })
       if (this.bus.peers.has(member.name)) this.options.onDeadLink?.(member.name)
     }

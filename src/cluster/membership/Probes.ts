@@ -5,6 +5,7 @@
 export interface Probe {
   readonly member: string
   readonly epoch: number
+  readonly startedAt: number
   /** When other nodes are asked to probe too. */
   indirectAt: number
   /** When the probe counts as timed out. */
@@ -34,6 +35,7 @@ export class Probes {
     this.own.set(number, {
       member,
       epoch,
+      startedAt: now,
       indirectAt: now + timeoutMillis,
       until: now + 3 * timeoutMillis,
       isIndirect: false

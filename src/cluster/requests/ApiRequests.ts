@@ -73,6 +73,8 @@ const apiRequest = requestKind<ApiRequest, ApiResponse>("api", {
   frames: longFrames(FrameKind.ApiRequest, FrameKind.ApiResponse, FrameKind.ApiCancel),
   request: { write: writeRequest, read: ApiRequest.read },
   response: { write: writeResponse, read: readResponse },
+  // `emqttd ctl` should get the responses of the other nodes before it gives up.
+  maxDelayMillis: 6_000,
   maxForPeer,
   maxBytes: maxResponseBytes,
   refusal

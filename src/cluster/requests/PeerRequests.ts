@@ -1,6 +1,7 @@
 // Sends requests to other nodes and serves theirs. It has the node's only table of open requests. RequestKind.ts
 // declares what can be asked. A part of the cluster.
-// Invariants: each request ends once, at most one tick after its time limit. A pause of this node does not count.
+// Invariants: each request ends once, at most one tick after its time limit. A pause of this node does not count,
+// and neither does the time behind other data on a slow link.
 // Requests of one kind reach a peer in order. They go only over links that know the secret of the cluster.
 import { getOrInsert, increment } from "../../base/std/collections.ts"
 import { longestTickMillis } from "../../config/crowding.ts"
@@ -15,6 +16,7 @@ import {
   readPiece,
   type RequestFrames,
   type RequestKind,
+  requestKind,
   writePiece
 } from "./RequestKind.ts"
 
@@ -48,6 +50,13 @@ const maxPartialBytes = 256 * 1024 * 1024
 /** Pieces of one kind sent in one turn of the cluster, so that other frames get between them. */
 const piecesPerTurn = 16
 
+/** It measures the delay of a link, including the queues at both ends. The refusal of an older node does that too. */
+const echo = requestKind<void, void>("link delay", { limitMillis: Infinity, isUrgent: true })
+/** A link is behind while an echo is older than this. A new echo is sent at most this often. */
+const echoMillis = 500
+/** Links measure their progress twice a second, and a slow one delivers in bursts. */
+const stalledMillis = 3_000
+
 type AnyKind = Omit<RequestKind<unknown, unknown>, "request" | "response">
 
 /** A request of this node. */
@@ -55,6 +64,8 @@ interface Open {
   readonly peer: string
   readonly kind: AnyKind
   deadline: number
+  /** The time that has not counted, because the link was behind. */
+  delayMillis: number
   /** Reads the response and ends the request. */
   readonly complete: (bytes: Buffer) => void
   readonly fail: (result: RequestResult<never>) => void
@@ -110,6 +121,10 @@ export class PeerRequests implements BusPart {
   private partialBytes = 0
   private lastId = 0
   private tickedAt: number
+  /** The time between the last two ticks. */
+  private tickMillis = 0
+  /** The last echo to each peer. */
+  private readonly echoes = new Map<string, { readonly sentAt: number; isOpen: boolean }>()
   /** By the name of the kind, and by the frame of its request if it has its own. */
   private readonly servers = new Map<string | FrameKind, Server>()
   /** By peer and name of the kind. */
@@ -118,6 +133,32 @@ export class PeerRequests implements BusPart {
   constructor(options: PeerRequestsOptions) {
     this.options = options
     this.tickedAt = options.now()
+    this.serveAtOnce(echo, (_, respond) => respond())
+  }
+
+  /**
+   * True while frames wait behind other data on the link to this peer, and that data moves. Such time does not count
+   * for a time limit. Call it again and again while you wait, because only then the delay is measured.
+   */
+  isBehind(peer: string): boolean {
+    const { bus, now, post } = this.options
+    if (now() - (bus.movedAt?.(peer) ?? -Infinity) > stalledMillis) return false
+    const last = this.echoes.get(peer)
+    if (last !== undefined && now() - last.sentAt <= echoMillis) return false
+    if (last?.isOpen === true) return true
+    const next = { sentAt: now(), isOpen: true }
+    this.echoes.set(peer, next)
+    next.isOpen = post(() => this.send(echo, peer, undefined, () => next.isOpen = false))
+    return false
+  }
+
+  isAnyBehind(): boolean {
+    return [...this.options.bus.peers.keys()].filter((peer) => this.isBehind(peer)).length > 0
+  }
+
+  /** Call it in each tick of a wait for this peer. Returns the time by which its deadline moves. */
+  delayOf(peer: string): number {
+    return this.isBehind(peer) ? this.tickMillis : 0
   }
 
   /** May be called in any turn. The promise never rejects. */
@@ -168,7 +209,7 @@ export class PeerRequests implements BusPart {
       done({ response })
     }
     const deadline = this.options.now() + kind.limitMillis
-    this.open.set(id, { peer, kind, deadline, complete, fail: done, pieces: [], bytes: 0 })
+    this.open.set(id, { peer, kind, deadline, delayMillis: 0, complete, fail: done, pieces: [], bytes: 0 })
     increment(this.openCounts, kind.name)
     return id
   }
@@ -247,6 +288,7 @@ export class PeerRequests implements BusPart {
       for (const work of channel.serving.values()) work.abort()
     }
     this.channels.delete(name)
+    this.echoes.delete(name)
     for (const [id, { peer }] of this.open) {
       if (peer === name) this.remove(id)?.fail({ error: "link down", reason: "the link to it broke" })
     }
@@ -275,9 +317,13 @@ export class PeerRequests implements BusPart {
     const now = this.options.now()
     // After a pause, a response may wait in its socket, or the request may not have left yet.
     const pause = Math.max(0, now - this.tickedAt - longestTickMillis)
+    this.tickMillis = now - this.tickedAt
     this.tickedAt = now
     for (const [id, open] of this.open) {
-      open.deadline = Math.min(open.deadline + pause, now + open.kind.limitMillis)
+      const { limitMillis, maxDelayMillis } = open.kind
+      const delay = open.delayMillis >= maxDelayMillis || limitMillis === Infinity ? 0 : this.delayOf(open.peer)
+      open.delayMillis += delay
+      open.deadline = Math.min(open.deadline + Math.max(pause, delay), now + limitMillis)
       if (now >= open.deadline) this.cancel(id, "timeout", "it did not respond in time")
     }
   }

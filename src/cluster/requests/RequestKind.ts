@@ -21,6 +21,8 @@ export interface RequestKind<Request, Response> {
   readonly response: Codec<Response>
   /** The time for the response, unless the caller names another. */
   readonly limitMillis: number
+  /** The limit grows by at most this while a slow link is behind. Lower it if a client does better without a response. */
+  readonly maxDelayMillis: number
   /** Requests of this node that wait for other nodes. */
   readonly maxOpen: number
   /** Requests of one other node that this node serves at the same time. */
@@ -43,6 +45,7 @@ export const requestKind = <Request, Response>(
   request: json(),
   response: json(),
   limitMillis: 5_000,
+  maxDelayMillis: Infinity,
   maxOpen: 1_024,
   maxForPeer: 1_024,
   // This is enough for one message of the largest size that MQTT allows.

@@ -178,7 +178,7 @@ export class Arrivals {
     for (const move of this.moves.all) {
       this.checkComplete(move)
       this.waitForBacklogs(move, now)
-      if (now >= move.deadline) this.moves.fire(move, "failed")
+      if (this.moves.isLate(move, now)) this.moves.fire(move, "failed")
     }
   }
 

@@ -193,7 +193,7 @@ export class Departures {
       if (move.phase === "waiting") this.unblock(move.clientId)
       else if (move.phase === "lingering") {
         if (move.readout?.hasUnread === true) moves.fire(move, "message")
-      } else if (now >= move.deadline) {
+      } else if (moves.isLate(move, now)) {
         // A session that has ended in the meantime does not report its return.
         moves.fire(
           move,

@@ -61,6 +61,12 @@ export class Moves<M extends Move> {
     move.deadline = this.options.now() + this.options.moveMillis
   }
 
+  /** Call it in each tick. The time in which a slow link carries the session, or other data before it, does not count. */
+  isLate(move: M, now: number): boolean {
+    move.deadline += this.options.requests.delayOf(move.peer)
+    return now >= move.deadline
+  }
+
   fire(move: M, event: MoveEvent): void {
     const next = step(move, event)
     if (next === undefined) return

@@ -391,8 +391,9 @@ interface HandOverOptions extends ClusterContext {
 
 interface Offered {
   readonly attempt: number
+  readonly taker?: string
   /** At this time the session is offered to another member. */
-  readonly deadline: number
+  deadline: number
 }
 
 /**
@@ -425,8 +426,9 @@ export class HandOver {
   }
 
   tick(now: number): void {
-    for (const [clientId, { deadline }] of this.offered) {
-      if (now >= deadline && !this.options.isBusy(clientId)) this.look(clientId)
+    for (const [clientId, offered] of this.offered) {
+      if (offered.taker !== undefined) offered.deadline += this.options.requests.delayOf(offered.taker)
+      if (now >= offered.deadline && !this.options.isBusy(clientId)) this.look(clientId)
     }
   }
 
@@ -448,8 +450,9 @@ export class HandOver {
     if (isBusy(clientId)) return void this.offered.set(clientId, { attempt: attempt - 1, deadline: now() + 1 })
     const there = takers()
     for (let at = attempt; there.length > 0 && at <= attempts; at++) {
-      if (!bus.send(rendezvous(there, `${clientId} ${at}`), FrameKind.Offer, Names.write([clientId]))) continue
-      this.offered.set(clientId, { attempt: at, deadline: now() + moveMillis })
+      const taker = rendezvous(there, `${clientId} ${at}`)
+      if (!bus.send(taker, FrameKind.Offer, Names.write([clientId]))) continue
+      this.offered.set(clientId, { attempt: at, taker, deadline: now() + moveMillis })
       return
     }
     this.stayed++

@@ -32,6 +32,7 @@ export const sessionLookup = (slowdown: number) =>
       }
     },
     limitMillis: 2_000 * slowdown,
+    maxDelayMillis: 0,
     // Each one belongs to a CONNECT, and those have their limit.
     maxOpen: Infinity,
     isUrgent: true

@@ -37,7 +37,8 @@ const findRequest = requestKind<
   { ids: ReadonlyArray<string>; refused: ReadonlyArray<RefusedLogin>; dismissed: ReadonlyArray<string> },
   Entries
 >(
-  "devices find"
+  "devices find",
+  { maxDelayMillis: 0 }
 )
 /** The receiver takes in the entries, and drops those of its own that the sender has taken in. */
 const settleRequest = requestKind<Entries & { readonly taken: ReadonlyArray<Version> }, boolean>("devices settle")

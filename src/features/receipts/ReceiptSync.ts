@@ -25,12 +25,16 @@ const reports = requestKind<ReadonlyArray<Report>, ReadonlyArray<string>>("recei
 /** The response has the ages of the absences, or null for a receipt that the node does not know. */
 const holders = requestKind<ReadonlyArray<Held>, ReadonlyArray<ReadonlyArray<[string, number]> | null>>(
   "receipt holders",
-  { limitMillis: 1_000 }
+  { limitMillis: 1_000, maxDelayMillis: 0 }
 )
 const moved = requestKind<{ now: number; rows: ReadonlyArray<[string, ReceiptRow]> }, true>("moved receipts", {
   limitMillis: 30_000
 })
-const reading = requestKind<Question, ReceiptView | null>("receipt", { maxOpen: 65_536, maxForPeer: 65_536 })
+const reading = requestKind<Question, ReceiptView | null>("receipt", {
+  maxDelayMillis: 0,
+  maxOpen: 65_536,
+  maxForPeer: 65_536
+})
 
 const statesAtOnce = 2_000
 /** The time of a message and that of its receipt differ by less than this. */

@@ -4,7 +4,10 @@ import { requestKind } from "../../cluster/requests/RequestKind.ts"
 import type { ClusteredNode } from "../../manage/cluster/ClusteredNode.ts"
 import type { LeaseRequest, LeaseState, RecheckLeases } from "./RecheckLeases.ts"
 
-export const recheckLease = requestKind<LeaseRequest, LeaseState>("recheck lease", { limitMillis: 2_000 })
+export const recheckLease = requestKind<LeaseRequest, LeaseState>("recheck lease", {
+  limitMillis: 2_000,
+  maxDelayMillis: 0
+})
 
 export const askForLease = async (
   node: ClusteredNode | undefined,

@@ -3,7 +3,10 @@
 import { requestKind } from "../../cluster/requests/RequestKind.ts"
 import type { ClusteredNode } from "./ClusteredNode.ts"
 
-export const recordsBarrier = requestKind<undefined, boolean>("records barrier", { limitMillis: 2_000 })
+export const recordsBarrier = requestKind<undefined, boolean>("records barrier", {
+  limitMillis: 2_000,
+  maxDelayMillis: 0
+})
 
 export const awaitReplicas = async (node: ClusteredNode | undefined): Promise<void> => {
   if (node === undefined) return

@@ -90,7 +90,7 @@ export const queueHandOvers = (node: RestoredNode, core: Core, started: StartedB
 }
 
 /** The two ways in which a queue leaves: a member takes its session, or its messages flow away. */
-const makeMoves = ({ routes: { otherMembers }, takeover }: RestoredNode, { services }: Core) => {
+const makeMoves = ({ requests, routes: { otherMembers }, takeover }: RestoredNode, { services }: Core) => {
   const { counters, settings: { cluster: { takeoverTimeoutMillis } } } = services
   const offer = (offered: Iterable<Session>, receivers: Receivers) =>
     Effect.callback<{ readonly moved: number; readonly stayed: number }>((resume, signal) => {
@@ -103,7 +103,7 @@ const makeMoves = ({ routes: { otherMembers }, takeover }: RestoredNode, { servi
     takeover.hasHandedOver = otherMembers.isLeaving = true
     for (let waits = 0, before = NaN; waits < maxDrainWaits && counters.forward_received_total !== before; waits++) {
       before = counters.forward_received_total
-      if (yield* untilNone(count, takeoverTimeoutMillis)) return
+      if (yield* untilNone(count, takeoverTimeoutMillis, () => requests.isAnyBehind())) return
     }
   }, Effect.ensuring(Effect.sync(() => takeover.hasHandedOver = otherMembers.isLeaving = false)))
   return { drain, offer }

@@ -121,7 +121,7 @@ const verify = Effect.fnUntraced(
       return sumOf(buckets, ({ length }) => length)
     }
     replica.timestampListeners.add(listener)
-    const hasAll = yield* untilNone(askAndCount, limitMillis)
+    const hasAll = yield* untilNone(askAndCount, limitMillis, () => requests.isBehind(peer))
     replica.timestampListeners.delete(listener)
     if (!hasAll) return false
     const result = yield* Effect.promise(() => requests.ask(commit, peer, undefined, { limitMillis }))

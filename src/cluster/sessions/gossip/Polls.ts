@@ -84,6 +84,7 @@ const pollKind = requestKind<Uint8Array, Response>("poll", {
   request: { write: (bytes) => bytes, read: (bytes) => bytes },
   response: Response,
   limitMillis: 1_000,
+  maxDelayMillis: 0,
   // Each one belongs to a CONNECT, and the time limit ends it.
   maxOpen: Infinity,
   isUrgent: true
