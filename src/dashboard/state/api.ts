@@ -1,6 +1,7 @@
 // Sends the requests of the page, and knows who is logged in. All addresses are relative, so the page works below any
 // path.
 import { tryOr } from "../../base/std/errors.ts"
+import { millisAtMinimumRate } from "../../base/std/progress.ts"
 import type { KeyError, Refused } from "../../manage/errors.ts"
 import type { Login } from "../../manage/web/dashboard/login.ts"
 import { toBase64 } from "../format/payload.ts"
@@ -111,7 +112,8 @@ export const ask = async <A>(path: string): Promise<A> => (await request("GET", 
 /** Sends any request but GET to an endpoint, and waits as long as that declares. */
 export const submit = (method: string, path: string, body: unknown, lost?: string): Promise<Response> => {
   const seconds = waitSeconds(method, path)
-  const signal = seconds === undefined ? null : AbortSignal.timeout(seconds * 1000)
+  const uploadMillis = millisAtMinimumRate(JSON.stringify(body)?.length ?? 0)
+  const signal = seconds === undefined ? null : AbortSignal.timeout(seconds * 1000 + uploadMillis)
   return request(method, withQuery("dashboard/change", { path }), { body, lost, signal })
 }
 
