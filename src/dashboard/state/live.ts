@@ -26,7 +26,7 @@ const listeners = new Map<Listener, string>()
 /** A longer request would not fit into the head of an HTTP request either. */
 const longestPath = 16_384
 const retryMillis = 2_000
-/** The state of the node changes every second, so a stream without events is broken. */
+/** The state of the node changes every second, so a silent stream is broken. */
 const silenceMillis = 15_000
 /** The broker ends the stream of a login by proxy after 15 minutes. A new one before that shows no outage. */
 const renewMillis = 600_000
@@ -63,12 +63,11 @@ const connect = async (): Promise<void> => {
   let reason: string = texts.page.unreachable
   try {
     const response = await request("POST", "dashboard/live", { body: paths, signal })
-    for await (const { body, question, status } of eventsOf(response)) {
+    for await (const { body, question, status } of eventsOf(response, () => signal.aborted || expectEvent())) {
       if (signal.aborted) return
       lastEventAt = performance.now()
       if (lastEventAt > renewAt) return restart()
       outage.set(undefined)
-      expectEvent()
       const response = {
         ...status < 300 ? { value: body } : { error: messageOf(body), refusal: body },
         status,
@@ -82,9 +81,11 @@ const connect = async (): Promise<void> => {
   if (!signal.aborted) broken(reason)
 }
 
-async function* eventsOf({ body }: Response): AsyncIterable<LiveEvent> {
+/** A large event can take long on a slow link, so `onData` reports each part of it. */
+async function* eventsOf({ body }: Response, onData: () => void): AsyncIterable<LiveEvent> {
   const reader = body?.pipeThrough(new TextDecoderStream()).getReader()
   for (let rest = "", part = await reader?.read(); part?.done === false; part = await reader?.read()) {
+    onData()
     const events = (rest + part.value).split("\n\n")
     rest = events.pop() ?? ""
     for (const event of events) yield JSON.parse(event.slice("data: ".length))
