@@ -582,7 +582,8 @@ const withWorkers: ReadonlyMap<string, Bar | undefined> = new Map([
   ["durable", times(0.7)],
   ["churn", times(0.7)],
   ["tls-qos0", undefined],
-  ["tls-churn", undefined]
+  ["tls-churn", undefined],
+  ["storm", undefined]
 ])
 
 /** The scenario with workers follows directly after the one with one process. */
