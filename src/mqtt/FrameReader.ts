@@ -38,6 +38,11 @@ export class FrameReader {
     return this.position < this.chunk.length
   }
 
+  /** The first byte that `next` has not read yet. */
+  get firstUnread(): number | undefined {
+    return this.chunk[this.position]
+  }
+
   /**
    * The chunk is not copied, and messages are views of it: nobody may write to it again. The chunk should own its
    * memory, because a small view of a large slab would keep the slab in memory.

@@ -74,6 +74,25 @@ describe("SUBACK", () => {
     assert.strictEqual(questions.count, asked)
   })
 
+  it("for packets in a row, and for the portions of a large one, shares its wait and keeps the order", async () => {
+    const { a, b } = await linked({ delayMillis: 200 })
+    const [client, publisher] = [await a.connect(5), await b.connect(5)]
+    const questions = questionsOf(a)
+    const filters = (prefix: string, length: number) =>
+      Array.from({ length }, (_, index) => ({ topic: `${prefix}/${index}`, qos: 1 }))
+    const packets = [filters("large", 3_000), ...filters("small", 100).map((one) => [one]), filters("large", 1)]
+    packets.forEach((subscriptions, index) => client.send({ cmd: "subscribe", messageId: index + 1, subscriptions }))
+    client.send({ cmd: "pingreq" })
+    for (const [index, { length }] of packets.entries()) {
+      const { granted, messageId } = await client.receive("suback")
+      assert.deepStrictEqual([messageId, granted], [index + 1, Array(length).fill(1)])
+    }
+    await client.receive("pingresp")
+    await publisher.publish("small/99")
+    await client.receive("publish", { topic: "small/99" })
+    assert.isBelow(questions.count, 50)
+  })
+
   it("comes without a silent node, which holds up only the first one", async () => {
     const { a, cut } = await linked({}, { suspicionTimeoutMillis: 600_000, heartbeatIntervalMillis: 60_000 })
     const client = await a.connect(5)

@@ -20,7 +20,7 @@ import { type Auth, type Connect, type ControlPacket, PacketType, type ProtocolV
 import { ProtocolError } from "../../mqtt/ProtocolError.ts"
 import { type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { RequestDecoder } from "../../mqtt/RequestDecoder.ts"
-import type { ConnectionEvent, SessionHandle } from "../session/ClientConnection.ts"
+import type { ConnectionEvent, SessionHandle, Subscribed } from "../session/ClientConnection.ts"
 import { OutgoingAliases } from "../session/outgoing/OutgoingAliases.ts"
 import type { Outlet } from "../session/outgoing/Outlet.ts"
 import { BridgeClientTranslation, type Translation } from "../session/Translation.ts"
@@ -174,6 +174,11 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   /** Part of `ClientConnection`. */
   get asksMore(): boolean {
     return this.request?.asksMore === true
+  }
+
+  /** Part of `ClientConnection`. */
+  deferSuback(ack: Subscribed): Subscribed {
+    return this.request?.defer(ack, this.reader.firstUnread ?? this.chunks.firstByte) ?? ack
   }
 
   /** Part of `ClientConnection`. */
@@ -606,6 +611,9 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
           this.refuse(event)
           break
         case "Subscribed":
+          if (event.deferred === undefined) this.sendAck(this.request?.take(event))
+          else this.writeAck(event.deferred)
+          break
         case "Unsubscribed":
           this.sendAck(this.request?.take(event))
           break
@@ -619,19 +627,21 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     }
   }
 
-  /**
-   * Sends SUBACK or UNSUBACK, and continues reading. A response above the client's Maximum Packet Size is not sent
-   * [MQTT5-3.1.2-24].
-   */
+  /** Sends SUBACK or UNSUBACK, and continues reading. */
   private sendAck(bytes: Uint8Array | undefined): void {
     if (bytes === undefined) return
     this.request = null
+    this.phase = Phase.Connected
+    this.idle.lastReceivedAt = this.scheduler.now
+    this.writeAck(bytes)
+  }
+
+  /** A response above the client's Maximum Packet Size is not sent [MQTT5-3.1.2-24]. */
+  private writeAck(bytes: Uint8Array): void {
     if (bytes.length > this.maximumPacketSize) {
       return this.disconnect(ReasonCode.PacketTooLarge, "the response is larger than the client takes")
     }
     if (bytes.length > 0) this.outlet.appendBytes(bytes)
-    this.phase = Phase.Connected
-    this.idle.lastReceivedAt = this.scheduler.now
   }
 
   // --- the end -----------------------------------------------------------------------------------------------------

@@ -8,11 +8,11 @@ import { LongCheck } from "../../access/rules/LongCheck.ts"
 import { invariant } from "../../base/std/invariant.ts"
 import { type TopicError, TopicTemplate } from "../../config/TopicTemplate.ts"
 import { encodeSuback, encodeUnsuback } from "../../mqtt/encodeControl.ts"
-import type { Subscribe, SubscriptionRequest, Unsubscribe } from "../../mqtt/Packet.ts"
+import { PacketType, type Subscribe, type SubscriptionRequest, type Unsubscribe } from "../../mqtt/Packet.ts"
 import type { RequestDecoder } from "../../mqtt/RequestDecoder.ts"
 import { parseSharedFilter, validateTopicFilter } from "../../mqtt/Topic.ts"
 import { isForBridge } from "../router/Subscription.ts"
-import type { ClientConnection, ConnectionEvent, SessionHandle } from "../session/ClientConnection.ts"
+import type { ClientConnection, ConnectionEvent, SessionHandle, Subscribed } from "../session/ClientConnection.ts"
 import { mountedFilter, mountUnsubscribe } from "../session/mountpoint.ts"
 import type { SubscribingHook } from "../session/SessionServices.ts"
 import { hasStreams, withStreamRequests } from "../session/streams/streamRequests.ts"
@@ -88,17 +88,26 @@ export class FilterRequest {
 
   /** The session has acknowledged a portion. Returns the bytes for the client after the last one. */
   take(ack: Ack): Uint8Array | undefined {
-    if (!this.asksMore) {
-      if (ack.packetIdentifier === withoutAck) return noBytes
-      const reasonCodes = this.done === 0 ? ack.reasonCodes : [...this.reasonCodes, ...ack.reasonCodes]
-      const encode = ack._tag === "Subscribed" ? encodeSuback : encodeUnsuback
-      return encode(ack.packetIdentifier, reasonCodes, this.connection.version)
-    }
+    if (!this.asksMore) return this.bytesOf(ack)
     this.reasonCodes.push(...ack.reasonCodes)
     this.done += filtersAsked
     this.portion = this.written = undefined
     this.ask()
     return undefined
+  }
+
+  /** See `ClientConnection.deferSuback`. `nextHeader` is the first byte of the next packet, if that has arrived. */
+  defer(ack: Subscribed, nextHeader = 0): Subscribed {
+    if (!this.asksMore && nextHeader >> 4 !== PacketType.Subscribe) return ack
+    this.connection.post(this.asksMore ? ack : { ...ack, packetIdentifier: withoutAck })
+    return { ...ack, deferred: this.asksMore ? noBytes : this.bytesOf(ack) }
+  }
+
+  private bytesOf(ack: Ack): Uint8Array {
+    if (ack.packetIdentifier === withoutAck) return noBytes
+    const reasonCodes = this.done === 0 ? ack.reasonCodes : [...this.reasonCodes, ...ack.reasonCodes]
+    const encode = ack._tag === "Subscribed" ? encodeSuback : encodeUnsuback
+    return encode(ack.packetIdentifier, reasonCodes, this.connection.version)
   }
 
   private ask(): void {

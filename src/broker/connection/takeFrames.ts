@@ -77,6 +77,10 @@ export class ChunkMailbox {
     return this.first === undefined
   }
 
+  get firstByte(): number | undefined {
+    return this.first?.[0]
+  }
+
   push(chunk: Buffer): void {
     if (this.first === undefined) this.first = chunk
     else (this.later ??= []).push(chunk)

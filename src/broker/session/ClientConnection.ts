@@ -15,10 +15,18 @@ import type { Outlet } from "./outgoing/Outlet.ts"
 import type { SessionServices } from "./SessionServices.ts"
 import type { Translation } from "./Translation.ts"
 
+export interface Subscribed {
+  readonly _tag: "Subscribed"
+  readonly packetIdentifier: number
+  readonly reasonCodes: ReadonlyArray<number>
+  /** The bytes for the client, if the connection has gone on without this ack. See `deferSuback`. */
+  readonly deferred?: Uint8Array
+}
+
 export type ConnectionEvent =
   | { readonly _tag: "Attached"; readonly session: SessionHandle; readonly sessionPresent: boolean }
   | { readonly _tag: "Refused"; readonly reasonCode: number; readonly reason: string; readonly blame?: Blame }
-  | { readonly _tag: "Subscribed"; readonly packetIdentifier: number; readonly reasonCodes: ReadonlyArray<number> }
+  | Subscribed
   | { readonly _tag: "Unsubscribed"; readonly packetIdentifier: number; readonly reasonCodes: ReadonlyArray<number> }
   /** The session has applied the rights of a new token. */
   | { readonly _tag: "Renewed" }
@@ -36,6 +44,11 @@ export type ConnectionEvent =
 export interface ClientConnection {
   /** More portions of the same SUBSCRIBE or UNSUBSCRIBE follow. Only the ack of the last one waits for the store. */
   readonly asksMore?: boolean
+  /**
+   * This ack has to wait. If more subscriptions follow at once, the connection goes on with them, so that they share
+   * the wait. Returns the event to post at its end.
+   */
+  deferSuback?(ack: Subscribed): Subscribed
   /** True while a SUBACK waits in the mailbox of the connection. */
   readonly hasPendingSuback?: boolean
   /** True if the connection has ended, or the client has closed it. */

@@ -1,6 +1,6 @@
 // CONNACK, SUBACK and UNSUBACK of a durable session wait here until the store has committed the changes that they
-// confirm. A SUBACK also waits for the other nodes. Plain state of one Session. Acks leave in the order in which they came. While the store
-// accepts no changes, they leave as refusals.
+// confirm. A SUBACK also waits for the other nodes. Plain state of one Session. Acks leave in the order in which they
+// came. While the store accepts no changes, they leave as refusals.
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { Journal, Waiter } from "../../store/Journal.ts"
 import type { Subscription } from "../router/Subscription.ts"
@@ -32,8 +32,8 @@ export class HeldAcks {
     this.owner = owner
   }
 
-  get isEmpty(): boolean {
-    return this.held.length === 0
+  get size(): number {
+    return this.held.length
   }
 
   hold(ack: HeldAck, batch: number): void {

@@ -24,7 +24,7 @@ export const sendAck = (session: AckingSession, ack: HeldAck, batch = 0): void =
 
 export const releaseAcks = (session: AckingSession, heldAcks: HeldAcks): void => {
   for (const ack of heldAcks.takeCommitted()) give(session, ack)
-  if (heldAcks.isEmpty) session.heldAcks = null
+  if (heldAcks.size === 0) session.heldAcks = null
 }
 
 const give = (session: AckingSession, { event, connection, replays, undo }: HeldAck): void => {

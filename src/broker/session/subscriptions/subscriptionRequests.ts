@@ -20,7 +20,7 @@ import { shownStream } from "../../stream/tenantStreamNames.ts"
 import { noteSubscriptions } from "../access/applyRules.ts"
 import { isSameClient } from "../access/denials.ts"
 import type { SessionOfClient } from "../access/lastClient.ts"
-import { AdministratorRequest, type Requester, type SessionCommand } from "../ClientConnection.ts"
+import { AdministratorRequest, type Requester, type SessionCommand, type Subscribed } from "../ClientConnection.ts"
 import type { HeldAck } from "../HeldAcks.ts"
 import { type AckingSession, sendAck } from "../life/acks.ts"
 import { expectReplay, restoreOwed } from "../life/lastValues.ts"
@@ -43,6 +43,8 @@ export interface SubscribingSession extends AckingSession, Omit<SessionOfClient,
 
 /** Limit of topic filters that one client event names. */
 const recordedFilters = 10
+/** Limit of SUBACKs of one session that wait together. Then the connection reads nothing until they have left. */
+const maxDeferredSubacks = 64
 
 export const subscribe = (session: SubscribingSession, connection: Requester, packet: Subscribe): void => {
   const { checkedFor, client, clientId, services } = session
@@ -88,11 +90,16 @@ export const subscribed = (
   }
   for (const subscription of replays) if (subscription.stream === undefined) expectReplay(session, subscription)
   record(session, "subscribed", connection, topicFilters)
-  const ack: HeldAck = { connection, event: { _tag: "Subscribed", packetIdentifier, reasonCodes }, replays }
-  ack.awaitsRoutes = session.services.router.remote.awaitsRoutes(granted, () => {
+  const awaitsRoutes = session.services.router.remote.awaitsRoutes(granted, () => {
     ack.awaitsRoutes = false
     session.wake()
   })
+  let event: Subscribed = { _tag: "Subscribed", packetIdentifier, reasonCodes }
+  const held = session.heldAcks?.size ?? 0
+  if ((awaitsRoutes || held > 0) && held < maxDeferredSubacks && !(connection instanceof AdministratorRequest)) {
+    event = connection.deferSuback?.(event) ?? event
+  }
+  const ack: HeldAck = { connection, event, replays, awaitsRoutes }
   sendAck(session, ack) // [MQTT-3.8.4-1] [MQTT5-3.8.4-1] [MQTT5-3.8.4-2]
 }
 
