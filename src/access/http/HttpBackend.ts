@@ -9,6 +9,7 @@ import { isNearby } from "../../base/platform/addresses.ts"
 import { type Dialling, DialRefused } from "../../base/platform/outbound/addressGuard.ts"
 import { fetchTrusting, type Trusting } from "../../base/platform/outbound/fetchTrusting.ts"
 import type { AuthHttpSettings } from "../../config/sections/authenticators/http.ts"
+import { processEnvironment } from "../../config/environment.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import { raisedBeside } from "../../metrics/generalAlerts.ts"
 import { type AuthenticatorFailure, authenticatorFailure } from "../authentication/Authenticator.ts"
@@ -146,7 +147,7 @@ export class HttpBackend {
         first: this.exchange(request, {}),
         mayBeStale: () => mayBeKept,
         second: (isSilent) => {
-          if (isSilent) this.trusting.dropKept()
+          if (isSilent) this.trusting.dropKept(processEnvironment())
           return this.exchange(request, { keepalive: false })
         },
         isLost: (reason) => connectionLost.has(reason)

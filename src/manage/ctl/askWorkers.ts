@@ -6,7 +6,6 @@ import { Context, Data, Effect } from "effect"
 import { atOnce } from "../../base/otp/inSlices.ts"
 import { permissionHint } from "../../base/platform/installation.ts"
 import { invariant } from "../../base/std/invariant.ts"
-import { Deadline } from "../../base/std/progress.ts"
 import { requestHttpSocket } from "../../broker/http/requestHttpSocket.ts"
 import type { ApiDefinition } from "../Api.ts"
 import { type Combining, everyone } from "../combining.ts"
@@ -22,6 +21,7 @@ import {
 import type { JointNodeResponse } from "../server/OtherNodes.ts"
 import { jsonOfBody } from "../server/readJsonBody.ts"
 import { mayStillHappen, type TimeLimits } from "../timeLimits.ts"
+import { Deadline } from "./Deadline.ts"
 
 export interface Worker {
   /** The first worker has the number 1. */

@@ -83,12 +83,14 @@ export const remoteNode = Effect.fnUntraced(
 export const overHttp = Effect.fnUntraced(function* ({ ca, key, url }: RemoteNode, login?: BearerLogin) {
   const client = yield* HttpClient.HttpClient
   // The process ends after the command, which closes the connections.
-  const init = fetchTrusting({ dialLimits: undefined, ca }).optionsFor(url)
+  const trusting = fetchTrusting({ dialLimits: undefined, ca })
+  const init = trusting.optionsFor(url)
   const execute = Effect.fnUntraced(function* (request: HttpClientRequest.HttpClientRequest) {
     const deadline = yield* CurrentDeadline
     if (deadline === undefined) return yield* client.execute(request)
     deadline.sends(request.body._tag === "Uint8Array" ? request.body.body.length : 0)
-    const watched = async (address: string | URL, options: RequestInit) => deadline.watch(await fetch(address, options))
+    const watched = async (address: string | URL, options: RequestInit) =>
+      deadline.watch(await trusting.fetch(address, options))
     // The client passes a URL, and needs no more of `fetch` than the call.
     return yield* Effect.provideService(client.execute(request), FetchHttpClient.Fetch, watched as typeof fetch)
   })

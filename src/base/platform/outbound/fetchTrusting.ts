@@ -33,8 +33,11 @@ export interface Trusting {
   readonly fetch: (url: string | URL, init?: RequestInit) => Promise<Response>
   /** Options for a `fetch` of this address. `isDirect` keeps it from using a proxy. */
   readonly optionsFor: (url: string, isDirect?: boolean) => RequestInit
-  /** Later requests use none of the connections that are idle now. Call this if one has not responded. */
-  readonly dropKept: () => void
+  /**
+   * Later requests use none of the connections that are idle now. Call this if one has not responded. `environment` is
+   * that of the process, which may name a proxy.
+   */
+  readonly dropKept: (environment: Readonly<Record<string, string | undefined>>) => void
   /** Call this when no `fetch` uses the options any longer. */
   readonly close: () => void
 }
@@ -87,17 +90,18 @@ export const fetchTrusting = (trust: Trust): Trusting => {
     // Bun has one pool for the process, and cannot empty it. So an own pool stands in until that one has expired.
     let ownPool: Trusting | undefined
     let avoidsUntil = 0
-    const mayUseProxy = (init: RequestInit = {}) => !("proxy" in init) && proxyVariables.some((one) => process.env[one])
+    let hasProxy = false
     return {
       fetch: (url, init) => {
         if (performance.now() >= avoidsUntil) return fetch(url, init)
-        if (mayUseProxy(init)) return fetch(url, { ...init, keepalive: false })
+        if (hasProxy && !("proxy" in (init ?? {}))) return fetch(url, { ...init, keepalive: false })
         return (ownPool ??= nodeFetch(trust)).fetch(url, init)
       },
       optionsFor,
-      dropKept: () => {
+      dropKept: (environment) => {
+        hasProxy = proxyVariables.some((name) => environment[name])
         avoidsUntil = performance.now() + bunKeepsMillis
-        ownPool?.dropKept()
+        ownPool?.dropKept(environment)
       },
       close: () => ownPool?.close()
     }

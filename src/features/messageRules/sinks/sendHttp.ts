@@ -6,6 +6,7 @@ import { readPem } from "../../../access/readText.ts"
 import { canSkipVerification, fetchTrusting } from "../../../base/platform/outbound/fetchTrusting.ts"
 import { beginningOf, isValidHeader, requestError, retryAfter } from "../../../base/platform/outbound/httpExchange.ts"
 import { UploadTimes } from "../../../base/std/progress.ts"
+import { processEnvironment } from "../../../config/environment.ts"
 import { shownAddress } from "../../../config/shownAddress.ts"
 import { headersOf, withoutSecrets } from "../../../config/webSecrets.ts"
 import type { SinkSettings } from "../settings/sinks.ts"
@@ -66,7 +67,7 @@ export const openHttp = Effect.fnUntraced(function* (settings: SinkSettings, cla
     } catch (error) {
       if (late.aborted) {
         uploads.timedOut()
-        trusting.dropKept()
+        trusting.dropKept(processEnvironment())
       }
       throw error
     }
