@@ -107,9 +107,9 @@ export interface BrokerSettings {
     readonly max_streams?: number | undefined
     /** Messages that wait for the reader of one event stream, "16KiB" to "1GiB". If there are more, new messages are dropped, and the stream says how many. They also count for queue.max_memory. */
     readonly stream_buffer?: string | number | undefined
-    /** A client has this time to send a request, "100ms" to "10m". Then it gets 408. */
+    /** A client has this time to send the head of a request, and may pause for as long within the body, "100ms" to "10m". Then it gets 408, as it does for a body that stays below 1 kB/s. */
     readonly request_timeout?: string | 0 | undefined
-    /** A connection without requests is closed after this time, "1s" to "1h". */
+    /** A connection without requests is closed after this time, "1s" to "1h". After a large response it can take longer. */
     readonly idle_timeout?: string | 0 | undefined
   } | undefined
   /** A table [http_listeners.NAME] opens the API on another address. It has the keys of [http] from `enabled` to `ciphers`, with the same defaults. */
@@ -236,7 +236,7 @@ export interface BrokerSettings {
     readonly ciphers?: string | undefined
     /** Data in one TLS record that the broker sends, 512 bytes to "16KiB". Lower it for devices with a small TLS buffer, such as "1KiB" for an ESP8266: the broker does not see a client's request for small records. Larger messages still arrive, in several records. With Deno the broker does not start if this is below 16KiB. */
     readonly max_record_size?: string | number | undefined
-    /** Time limit for a TLS handshake, "100ms" to "10m". After it the connection is closed. */
+    /** Time limit for a TLS handshake, "100ms" to "10m". After it the connection is closed. A handshake that makes progress gets this time again, up to six times in all. */
     readonly handshake_timeout?: string | 0 | undefined
     /** TLS handshakes at the same time, or connections that wait for their PROXY header, 1 to 1,000,000. A further connection is closed, so that connected clients keep their service. */
     readonly max_handshakes?: number | undefined
@@ -301,7 +301,7 @@ export interface BrokerSettings {
       readonly when_exceeded?: "slow" | "refuse" | "disconnect" | undefined
     } | undefined
     readonly connection?: {
-      /** Time limit from the accepted socket to a complete CONNECT, "100ms" to "10m". After it the socket is closed. Raise it for satellite links. */
+      /** Time limit from the accepted socket to a complete CONNECT, "100ms" to "10m". After it the socket is closed. Each 1,000 bytes that arrive add one second. Raise it for satellite links. */
       readonly connect_timeout?: string | 0 | undefined
       /** The largest packet that a client may send. The broker disconnects a client that sends a larger one. Each client can make the broker hold this amount of memory. The range is 128 bytes to 268,435,460 bytes, which is MQTT's own limit. MQTT 5 clients are told the value. A larger packet gets DISCONNECT 0x95 Packet too large (3.x: closed) as soon as its header is read. In a cluster and with workers, cluster.max_frame must be larger, and the default is 256 KiB less than cluster.max_frame. */
       readonly max_packet_size?: string | number | undefined
@@ -309,7 +309,7 @@ export interface BrokerSettings {
       readonly max_connect_size?: string | number | undefined
       /** Length of a client id in bytes, 23 to 65,535. A longer one gets CONNACK 0x85 Client Identifier not valid (3.x: 2). */
       readonly max_client_id_length?: number | undefined
-      /** A client that is silent for its Keep Alive times this factor (90 s for 60 s and 1.5) gets DISCONNECT 0x8D Keep Alive timeout (3.x: closed), and its will is published. 1 to 10; MQTT specifies 1.5. */
+      /** A client that is silent for its Keep Alive times this factor (90 s for 60 s and 1.5) gets DISCONNECT 0x8D Keep Alive timeout (3.x: closed), and its will is published. 1 to 10; MQTT specifies 1.5. A client is not silent while a large packet arrives from it with at least 100 bytes a second, or while it reads a backlog of messages. */
       readonly keep_alive_multiplier?: number | undefined
       /** The longest Keep Alive in seconds, 0 to 65,535; 0 = any. It replaces a longer or missing Keep Alive. MQTT 5 clients are told (Server Keep Alive); 3.x clients cannot be told, but the value applies to them too: they are disconnected if they are silent for longer than it allows. Set it to find dead connections behind NAT sooner. */
       readonly max_keep_alive?: number | undefined
@@ -357,15 +357,15 @@ export interface BrokerSettings {
       readonly retry_interval?: string | 0 | undefined
       /** Subscriptions of one session, 1 to 1,000,000. Above it: SUBACK 0x97 Quota exceeded (3.1.1: 0x80). */
       readonly max_subscriptions?: number | undefined
-      /** Messages on their way from publishers to one session's queue, 512 to 1,048,576. At this number the session runs before any other publisher. If over 500,000 arrive at once, and over twice this number, further ones are dropped and counted. */
+      /** Messages on their way from publishers to one session's queue, 512 to 1,048,576. At this number the session runs before any other publisher. If over 500,000 arrive at once, and over twice this number, the broker refuses the publishers of further ones. It drops and counts those that it cannot refuse, such as messages with QoS 0. */
       readonly mailbox_capacity?: number | undefined
     } | undefined
     readonly queue?: {
-      /** How many messages may wait for one offline or slow client, 0 to 10,000,000. At the limit, the broker drops a message as queue.when_full says, and counts it. 0 = automatic, which stores up to 1,000,000 messages with QoS 1 and 2 for a persistent session or a shared group. Messages in flight do not count. With 0, a queue holds 1,000 messages with QoS 0 or for a clean session. While the client is connected, and for 5 minutes after that, it may instead hold 256 MiB of them. If the disk runs short, the long queues of the clients that have been offline longest lose their oldest messages (docs/reference/limits.md). */
+      /** How many messages may wait for one offline or slow client, 0 to 10,000,000. At the limit, the broker drops a message as queue.when_full says, and counts it. 0 = automatic, which stores up to 1,000,000 messages with QoS 1 and 2 for a persistent session or a shared group. Messages in flight do not count. With 0, a queue holds 1,000 messages with QoS 0 or for a clean session. While the client is connected, and for 5 minutes after that, it may instead hold 256 MiB of them. If the disk runs short, a session that holds more than a quarter of the store's budget loses its oldest messages (docs/reference/limits.md). */
       readonly capacity?: number | undefined
       /** How many bytes of messages may wait for one client, "64KiB" to "1TiB", in memory and on disk together. At the limit, the broker drops a message as queue.when_full says, and counts it. A single message always fits. */
       readonly max_bytes?: string | number | undefined
-      /** Which message is dropped when a queue is full. "drop_oldest_qos0_first" drops the oldest QoS 0 message, or the oldest of all if there is none. "drop_oldest" drops the oldest message of any QoS. "drop_newest" drops the new message, for clients that need the start of a history. */
+      /** Which message is dropped when a queue is full. "drop_oldest_qos0_first" drops the oldest QoS 0 message, or the oldest of all if there is none. "drop_oldest" drops the oldest message of any QoS. "drop_newest" drops the new message, for clients that need the start of a history. With "drop_oldest_qos0_first", a shared group drops no message with QoS 1 or 2. The broker refuses its publisher instead. */
       readonly when_full?: "drop_oldest_qos0_first" | "drop_oldest" | "drop_newest" | undefined
       /** Whether the broker queues QoS 0 messages for offline clients. With false, it queues only messages with QoS 1 and 2 for them. */
       readonly store_qos0?: boolean | undefined
@@ -386,7 +386,7 @@ export interface BrokerSettings {
   }> | undefined
   /** A message rule picks messages and events with SQL, and writes the results to a sink, sends them to a channel or publishes them again (docs/concepts/message-rules.md). Each table [message_rules.NAME] is one rule. NAME has letters, digits, - and _. A reload applies changes. */
   readonly message_rules?: Named<{
-    /** Whether the message rule runs. If not, results that wait for its sink stay. */
+    /** Whether the message rule runs. If not, it makes no results and sends none, and those that wait stay. */
     readonly enabled?: boolean | undefined
     /** The SQL that picks messages and their fields. FROM names topic filters, and WHERE can add a condition such as payload.temp > 30. Required. */
     readonly sql?: string | undefined
@@ -477,7 +477,7 @@ export interface BrokerSettings {
     readonly format?: "auto" | "text" | "csv" | undefined
     /** A new file begins at this size, "64KiB" to "1TiB", and each day. The old file gets the date in its name. */
     readonly max_file_size?: string | number | undefined
-    /** How many files stay on the disk, 1 to 10,000. The oldest one is deleted. */
+    /** How many files stay on the disk, 0 to 10,000. Above this number, the oldest file is deleted. 0 = all files stay. */
     readonly max_files?: number | undefined
     /** Some nodes of the Kafka cluster, as in ["kafka-1:9092", "kafka-2:9092"]. They name the other nodes. */
     readonly brokers?: ReadonlyArray<string> | undefined
@@ -491,7 +491,7 @@ export interface BrokerSettings {
     readonly batch_bytes?: string | number | undefined
     /** How long a result waits for others to make a batch, "1ms" to "1m". "0s" = not at all. */
     readonly batch_time?: string | 0 | undefined
-    /** Time limit for one request, "100ms" to "10m". */
+    /** Time limit for the response to one request, "100ms" to "10m". The time for its upload is added, so a large batch also passes a slow link. */
     readonly timeout?: string | 0 | undefined
     /** Connections at the same time, 1 to 64. */
     readonly pool_size?: number | undefined
@@ -563,7 +563,7 @@ export interface BrokerSettings {
     readonly keep_alive?: string | 0 | undefined
     /** Time limit for each step of connecting: name, TCP, TLS, response to CONNECT. "100ms" to "10m". */
     readonly connect_timeout?: string | 0 | undefined
-    /** The remote broker has this time to acknowledge a message, "1s" to "1h". After it, the bridge connects again and repeats the message. */
+    /** The remote broker has this time to acknowledge a message that has arrived there, and the link may make no progress for this time while a response is due, "1s" to "1h". After it, the bridge connects again and repeats the message. A transfer that keeps moving may take longer. */
     readonly answer_timeout?: string | 0 | undefined
     /** The pause before the second attempt to connect, "100ms" to "1h". Later pauses are longer, up to retry_max, and vary at random, so that not all bridges come back at once. */
     readonly retry_min?: string | 0 | undefined
@@ -667,7 +667,7 @@ export interface BrokerSettings {
     readonly start_wait?: string | 0 | undefined
     /** The source skips a record whose timestamp is older than this, "1s" to "3650d". Any other message expires at that age, also in a queue or as a retained message. */
     readonly max_age?: string | 0 | undefined
-    /** Time limit for one request, "100ms" to "10m". */
+    /** Time limit for the response to one request, and for a pause within it, "100ms" to "10m". */
     readonly timeout?: string | 0 | undefined
     /** Records that cannot become a message and that the source keeps, 1 to 100,000. Then it drops the oldest and raises an alert. */
     readonly max_dead_letters?: number | undefined
@@ -962,7 +962,7 @@ export interface BrokerSettings {
     readonly max_rules?: number | undefined
     /** What happens if a client's access rules cannot be read: "deny" (everything is denied until they can be read) or "ignore" (the next source is asked). */
     readonly acl_on_failure?: "deny" | "ignore" | undefined
-    /** Time between two readings of a connected client's access rules, "1s" to "30d", or "never". SIGHUP reads them too. The client loses the subscriptions that they deny. If the reading fails, the old rules stay in force. */
+    /** Time between two readings of a connected client's access rules, "1s" to "30d", or "never". SIGHUP reads them too. The broker withholds the subscriptions that they deny. If the reading fails, the old rules stay in force. */
     readonly acl_refresh?: string | 0 | undefined
   } | undefined
   /** The authenticator and the rule source "mysql": the same as [auth_postgres], for MySQL and MariaDB. */
@@ -1007,7 +1007,7 @@ export interface BrokerSettings {
     readonly max_rules?: number | undefined
     /** What happens if a client's access rules cannot be read: "deny" (everything is denied until they can be read) or "ignore" (the next source is asked). */
     readonly acl_on_failure?: "deny" | "ignore" | undefined
-    /** Time between two readings of a connected client's access rules, "1s" to "30d", or "never". SIGHUP reads them too. The client loses the subscriptions that they deny. If the reading fails, the old rules stay in force. */
+    /** Time between two readings of a connected client's access rules, "1s" to "30d", or "never". SIGHUP reads them too. The broker withholds the subscriptions that they deny. If the reading fails, the old rules stay in force. */
     readonly acl_refresh?: string | 0 | undefined
   } | undefined
   /** The authenticator and the rule source "redis": users and rules in Redis or Valkey, under the keys of the Erlang emqttd. The commands may have %u, %c, %a, %C and %d as in [auth_postgres]. Each is one argument. */
@@ -1052,7 +1052,7 @@ export interface BrokerSettings {
     readonly max_rules?: number | undefined
     /** What happens if a client's access rules cannot be read: "deny" (everything is denied until they can be read) or "ignore" (the next source is asked). */
     readonly acl_on_failure?: "deny" | "ignore" | undefined
-    /** Time between two readings of a connected client's access rules, "1s" to "30d", or "never". SIGHUP reads them too. The client loses the subscriptions that they deny. If the reading fails, the old rules stay in force. */
+    /** Time between two readings of a connected client's access rules, "1s" to "30d", or "never". SIGHUP reads them too. The broker withholds the subscriptions that they deny. If the reading fails, the old rules stay in force. */
     readonly acl_refresh?: string | 0 | undefined
   } | undefined
   /** The authenticator "ldap": the broker checks a password by logging in to the directory with it. dn and search_filter may have %u, %c, %a, %C and %d. Each is escaped, so it can only be a value. */
@@ -1142,8 +1142,8 @@ export interface BrokerSettings {
     readonly no_match?: "allow" | "deny" | undefined
     /** The reaction to a denied PUBLISH. "ignore": the message is neither delivered nor retained. MQTT 5 clients get PUBACK or PUBREC 0x87 Not authorized with QoS 1 and 2, and 3.x clients get their usual acknowledgement. "disconnect": the client is disconnected (MQTT 5: DISCONNECT 0x87). A denied SUBSCRIBE gets 0x87 (3.1.1: 0x80) for that filter. A denied will is not published. */
     readonly deny_action?: "ignore" | "disconnect" | undefined
-    /** When rules change, the broker checks the subscriptions of connected clients again. "unsubscribe": the client loses the denied subscriptions without a notification, because MQTT has none. "disconnect": it is also disconnected (MQTT 5: DISCONNECT 0x87 Not authorized). The log has a line for each. */
-    readonly when_revoked?: "unsubscribe" | "disconnect" | undefined
+    /** What happens to a connected client when a change of the access rules denies one of its subscriptions. "withhold": it keeps the subscription, and gets no denied message while the denial lasts. MQTT has no way to tell it. "disconnect": it is also disconnected (MQTT 5: DISCONNECT 0x87 Not authorized). "unsubscribe" is another name for "withhold". */
+    readonly when_revoked?: "withhold" | "disconnect" | undefined
     /** Whether a client that may not read a topic is also denied each filter that matches it. If "a/b" is denied, "a/+" and "#" are denied too. false: as in the Erlang emqttd, the client can still read "a/b" through such a wider filter. */
     readonly deny_covers?: boolean | undefined
     /** The number of access rules that the store may have: the limit for `emqttd ctl acl add`, 0 to 1,000,000. */
@@ -1261,7 +1261,7 @@ export interface BrokerSettings {
     readonly flapping_tracked?: number | undefined
   } | undefined
   readonly connection?: {
-    /** Time limit from the accepted socket to a complete CONNECT, "100ms" to "10m". After it the socket is closed. Raise it for satellite links. */
+    /** Time limit from the accepted socket to a complete CONNECT, "100ms" to "10m". After it the socket is closed. Each 1,000 bytes that arrive add one second. Raise it for satellite links. */
     readonly connect_timeout?: string | 0 | undefined
     /** The largest packet that a client may send. The broker disconnects a client that sends a larger one. Each client can make the broker hold this amount of memory. The range is 128 bytes to 268,435,460 bytes, which is MQTT's own limit. MQTT 5 clients are told the value. A larger packet gets DISCONNECT 0x95 Packet too large (3.x: closed) as soon as its header is read. In a cluster and with workers, cluster.max_frame must be larger, and the default is 256 KiB less than cluster.max_frame. */
     readonly max_packet_size?: string | number | undefined
@@ -1269,7 +1269,7 @@ export interface BrokerSettings {
     readonly max_connect_size?: string | number | undefined
     /** Length of a client id in bytes, 23 to 65,535. A longer one gets CONNACK 0x85 Client Identifier not valid (3.x: 2). */
     readonly max_client_id_length?: number | undefined
-    /** A client that is silent for its Keep Alive times this factor (90 s for 60 s and 1.5) gets DISCONNECT 0x8D Keep Alive timeout (3.x: closed), and its will is published. 1 to 10; MQTT specifies 1.5. */
+    /** A client that is silent for its Keep Alive times this factor (90 s for 60 s and 1.5) gets DISCONNECT 0x8D Keep Alive timeout (3.x: closed), and its will is published. 1 to 10; MQTT specifies 1.5. A client is not silent while a large packet arrives from it with at least 100 bytes a second, or while it reads a backlog of messages. */
     readonly keep_alive_multiplier?: number | undefined
     /** The longest Keep Alive in seconds, 0 to 65,535; 0 = any. It replaces a longer or missing Keep Alive. MQTT 5 clients are told (Server Keep Alive); 3.x clients cannot be told, but the value applies to them too: they are disconnected if they are silent for longer than it allows. Set it to find dead connections behind NAT sooner. */
     readonly max_keep_alive?: number | undefined
@@ -1319,15 +1319,15 @@ export interface BrokerSettings {
     readonly max_subscriptions?: number | undefined
     /** Sessions with and without a connected client, 0 to 100,000,000, on this node. 0 = as many as fit into the memory that node.memory_high_watermark allows, with 9 KiB each beyond the first 64 MiB, and at least 1,000. At this limit, a client that needs a new session gets CONNACK 0x97 Quota exceeded (3.x: 3). Other owners have a reserve of 10% if one takes all (docs/reference/limits.md). */
     readonly max_sessions?: number | undefined
-    /** Messages on their way from publishers to one session's queue, 512 to 1,048,576. At this number the session runs before any other publisher. If over 500,000 arrive at once, and over twice this number, further ones are dropped and counted. */
+    /** Messages on their way from publishers to one session's queue, 512 to 1,048,576. At this number the session runs before any other publisher. If over 500,000 arrive at once, and over twice this number, the broker refuses the publishers of further ones. It drops and counts those that it cannot refuse, such as messages with QoS 0. */
     readonly mailbox_capacity?: number | undefined
   } | undefined
   readonly queue?: {
-    /** How many messages may wait for one offline or slow client, 0 to 10,000,000. At the limit, the broker drops a message as queue.when_full says, and counts it. 0 = automatic, which stores up to 1,000,000 messages with QoS 1 and 2 for a persistent session or a shared group. Messages in flight do not count. With 0, a queue holds 1,000 messages with QoS 0 or for a clean session. While the client is connected, and for 5 minutes after that, it may instead hold 256 MiB of them. If the disk runs short, the long queues of the clients that have been offline longest lose their oldest messages (docs/reference/limits.md). */
+    /** How many messages may wait for one offline or slow client, 0 to 10,000,000. At the limit, the broker drops a message as queue.when_full says, and counts it. 0 = automatic, which stores up to 1,000,000 messages with QoS 1 and 2 for a persistent session or a shared group. Messages in flight do not count. With 0, a queue holds 1,000 messages with QoS 0 or for a clean session. While the client is connected, and for 5 minutes after that, it may instead hold 256 MiB of them. If the disk runs short, a session that holds more than a quarter of the store's budget loses its oldest messages (docs/reference/limits.md). */
     readonly capacity?: number | undefined
     /** How many bytes of messages may wait for one client, "64KiB" to "1TiB", in memory and on disk together. At the limit, the broker drops a message as queue.when_full says, and counts it. A single message always fits. */
     readonly max_bytes?: string | number | undefined
-    /** Which message is dropped when a queue is full. "drop_oldest_qos0_first" drops the oldest QoS 0 message, or the oldest of all if there is none. "drop_oldest" drops the oldest message of any QoS. "drop_newest" drops the new message, for clients that need the start of a history. */
+    /** Which message is dropped when a queue is full. "drop_oldest_qos0_first" drops the oldest QoS 0 message, or the oldest of all if there is none. "drop_oldest" drops the oldest message of any QoS. "drop_newest" drops the new message, for clients that need the start of a history. With "drop_oldest_qos0_first", a shared group drops no message with QoS 1 or 2. The broker refuses its publisher instead. */
     readonly when_full?: "drop_oldest_qos0_first" | "drop_oldest" | "drop_newest" | undefined
     /** Whether the broker queues QoS 0 messages for offline clients. With false, it queues only messages with QoS 1 and 2 for them. */
     readonly store_qos0?: boolean | undefined
@@ -1481,7 +1481,7 @@ export interface BrokerSettings {
     readonly max_size?: string | number | undefined
     /** How long a PUBACK may wait so that the messages of many publishers share one commit, "0s" to "100ms". The broker commits at once if it is quiet, or if the wait would slow a client down (docs/concepts/durability.md). No message is acknowledged before it is safe. "0s" commits each message as soon as possible. */
     readonly commit_delay?: string | 0 | undefined
-    /** How long the broker delays writes, to spare a memory card. A crash loses the delayed changes, but no acknowledged message (docs/concepts/durability.md). With "auto", frequent retained messages with QoS 0 wait for five minutes, and only the last value of each topic is written. A new or deleted topic waits 2 s at most. With a time, "0s" to "10m", all retained messages with QoS 0 wait that long. So do subscribers' PUBACKs, wills and QoS 0 history, up to 10 s. "0s" writes each retained message at once. */
+    /** How long the broker delays writes, to spare a memory card. A crash loses the delayed changes, but no acknowledged message (docs/concepts/durability.md). With "auto", a retained QoS 0 topic that changes often waits for five minutes, and only its last value is written. All other retained changes wait 2 s at most. With a time, "0s" to "10m", all retained messages with QoS 0 wait that long. So do subscribers' PUBACKs, wills and QoS 0 history, up to 10 s. "0s" writes each retained message at once. */
     readonly gather?: string | 0 | undefined
     /** Changes that wait in memory while the previous batch is written, "1MiB" to "1GiB". That batch may need the same amount again, and 8 MiB block the event loop for about 10 ms. At this limit, the broker stops reading from clients that publish retained messages, or QoS 1 and 2 messages for durable sessions, until the next commit. If the store fails, retained messages with QoS 0 are delivered but not retained (retained_rejected_total). */
     readonly max_pending?: string | number | undefined
@@ -1643,7 +1643,7 @@ export interface BrokerSettings {
     readonly max_backoff?: string | 0 | undefined
     /** How long a CONNECT waits for a session that is on another node. After this time the client gets "server unavailable", and connects again. "100ms" to "1m". */
     readonly claim_timeout?: string | 0 | undefined
-    /** A session moves to the node to which its client connects. If a step of this move takes longer than this time, the session stays where it is, and the client gets "server unavailable". "1s" to "10m". */
+    /** A session moves to the node to which its client connects. If a step of this move makes no progress for this time, the session stays where it is, and the client gets "server unavailable". "1s" to "10m". */
     readonly takeover_timeout?: string | 0 | undefined
     /** After SIGTERM and the end of its connections, a node stays in the cluster for at most this time. So its sessions can move to the nodes to which their clients reconnect. It ends earlier if all have moved. "0s" to "5m". */
     readonly drain_timeout?: string | 0 | undefined
