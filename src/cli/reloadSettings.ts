@@ -60,7 +60,8 @@ export const previewReload = <R>(
 ): Effect.Effect<ReloadPreview, never, R> =>
   Effect.catch(
     Effect.flatMap(readAfter(inForce, again), preview),
-    ({ errors }) => Effect.succeed({ effects: [], closes: [], disconnects: 0, need_restart: [], faults: errors })
+    ({ errors }) =>
+      Effect.succeed({ effects: [], closes: [], costs: [], disconnects: 0, need_restart: [], faults: errors })
   )
 
 const readAfter = <R>(inForce: LoadedSettings, again: Effect.Effect<LoadedSettings, SettingsInvalid, R>) =>

@@ -35,6 +35,9 @@ export const ctlPrincipal: Principal = {
   mountpoint: ""
 }
 
+/** The client id of a principal in access rules and in the log. */
+export const httpClientId = (name: string): string => `http:${name}`
+
 /** Limits a key, an account or a person to its tenant. Without a tenant the principal stays as it is. */
 export const inTenant = (principal: Principal, tenant: TenantKey | undefined): Principal =>
   tenant === undefined ? principal : {

@@ -30,6 +30,7 @@ export class Refused extends Schema.TaggedError<Refused>()("Refused", {
     "set_elsewhere",
     "switched_off",
     "lock_out",
+    "costs_more",
     "cannot_apply",
     "needs_passphrase"
   ])),

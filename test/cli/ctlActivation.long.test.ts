@@ -32,7 +32,7 @@ describe.skipIf(terminalMissing !== undefined)("a new user or access rule", () =
       const terminal = inTerminal(`users add ${name}`)
       await terminal.givePassword("secret")
       await terminal.shows("Clients with another user name or a wrong password are refused.")
-      await terminal.shows("This disconnects 1 client now.")
+      await terminal.shows("disconnects 1 client that may not connect any more")
       await terminal.answer("[y/N] ", answer)
       assert.strictEqual(await terminal.exitCode, 0, terminal.text)
       assert.strictEqual(await getsIn("stranger", "any"), isStrangerIn)

@@ -67,7 +67,7 @@ describe("the forms of the dashboard", patient, () => {
     await ui.show("listeners?open=side")
     await form.getByLabel("Enabled").uncheck()
     await ui.press("Save")
-    await ui.sees("closes listener side, disconnects 1 client", ui.page.getByRole("dialog"))
+    await ui.sees("disconnects 1 client of listener side", ui.page.getByRole("dialog"))
     assert.isTrue(client.connected)
     await ui.confirm("Save anyway")
     await eventually("the client is disconnected", () => !client.connected)

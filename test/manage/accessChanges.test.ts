@@ -119,7 +119,7 @@ describe("an access rule", () => {
       await call("PATCH", `rules/${2 - round % 2}`, { before: 1 + round % 2 })
     }
     const edited = await call("PATCH", "rules/1", { rule: { ...deny, qos: 1 }, before: null, expected: deny })
-    assert.deepStrictEqual(edited.body, { number: 4, was_before: 3 })
+    assert.deepInclude(edited.body, { number: 4, was_before: 3 })
     assert.deepStrictEqual([...sizes], [3])
     const [first, { node }] = [inner, inner.broker.services.settings]
     await first.end()
@@ -151,7 +151,7 @@ describe("a user with own topics", () => {
     await call("DELETE", "users/ann?kick=false")
     assert.isFalse(await mayPublish(ann, "bob/a"))
     await addUser("ann", { own_topics: true })
-    assert.deepStrictEqual(await numbers(), [1, 6, 5, 2])
+    assert.deepStrictEqual(await numbers(), [1, 5, 6, 2])
   })
 
   it("is safe from other such users, and ctl says if a new user could forge its messages", async () => {

@@ -108,7 +108,6 @@ describe("ctl sessions delete", () => {
       "--offline-for 7",
       "--offline-for never",
       "--prefix ",
-      "meter --dry-run",
       "meter --user a"
     ]
     for (const words of wrong) expect((await ctl(`sessions delete ${words}`)).code, words).toBe(2)

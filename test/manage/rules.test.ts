@@ -32,7 +32,8 @@ describe("built-in rules", () => {
       const client = await first.connect(5, { clientId: "c1", username: "bob" })
       await publishes(client, 0x10)
       const denied = await adminCall(first, "POST", "/api/v1/rules/", { rule: { effect: "deny", topics: ["a"] } })
-      assert.deepStrictEqual(denied, { status: 200, body: { number: 1, asked: true } })
+      assert.strictEqual(denied.status, 200)
+      assert.deepInclude(denied.body, { number: 1, asked: true })
       await publishes(client, 0x87)
       assert.match(first.lines.find((line) => /denied/.test(line)) ?? "", /"by":"built_in:1"/)
       const rule = { effect: "allow", action: "publish", user: "bob", topics: ["a"] }

@@ -191,7 +191,7 @@ describe("a long export", () => {
     const { next } = await get<MessagesPage>("/large/messages", { limit: 1 })
     const exporting = await stalledExport()
     const cleared = await request("/large/messages", {}, { method: "DELETE" })
-    assert.deepStrictEqual(await cleared.json(), { deleted: count })
+    assert.deepInclude(await cleared.json(), { deleted: count })
     let last = ""
     exporting.on("data", (chunk) => last = (last + chunk).slice(-10)).on("error", (error) => last = error.message)
     await new Promise((resolve) => exporting.resume().on("close", resolve))

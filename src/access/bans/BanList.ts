@@ -105,6 +105,13 @@ export class BanList {
   }
 }
 
+/** A list with only this ban, which tells the clients that it covers. */
+export const onlyBan = (ban: Ban): BanList => {
+  const list = new BanList()
+  list.put(ban)
+  return list
+}
+
 /** Returns undefined unless the ban is for an address. */
 const rangeKeyOf = ({ kind, value }: Ban): readonly [size: number, network: string] | undefined => {
   const range = kind === "address" ? AddressRange.parse(value) : undefined

@@ -26,6 +26,14 @@ export interface KeptRule {
   readonly rule: Rule
 }
 
+/** Several edits as one change. The additions come first, so `before` can name a rule that is edited or removed. */
+export interface RuleEdits {
+  /** Without `before`, a rule is added at the end. */
+  readonly added?: ReadonlyArray<{ readonly table: RuleTable; readonly before?: number | undefined }>
+  /** A table of null removes the rule. */
+  readonly changed?: ReadonlyArray<{ readonly number: number; readonly table: RuleTable | null }>
+}
+
 /** The name of this source. Decisions show it in place of a file name. */
 export const builtIn = "built_in"
 
@@ -70,7 +78,7 @@ const rankedLast = (rows: ReadonlyArray<RecordRow>, time: number): ReadonlyArray
   }))
 
 /** `rules` are in their order. */
-export const ruleFileOf = (rules: ReadonlyArray<KeptRule>): RuleFile => ({
+export const ruleFileOf = (rules: ReadonlyArray<Pick<KeptRule, "rule">>): RuleFile => ({
   file: builtIn,
   rules: rules.map(({ rule }) => rule),
   dialect: "first_match"
@@ -139,6 +147,57 @@ export class RuleDatabase extends ReplicatedRecords<Ranked> {
     }
     this.onChange.emit(this.set)
     return { number: this.list[at > from ? at - 1 : at]?.number ?? kept.number, batch }
+  }
+
+  /** Makes all edits, and returns the numbers of the added rules. If an addition fails, nothing has changed. */
+  edit({ added = [], changed = [] }: RuleEdits): ReadonlyArray<number> | InputError {
+    const numbers: Array<number> = []
+    for (const { before, table } of added) {
+      const one = this.add(table, before)
+      if (one instanceof InputError) {
+        for (const number of numbers) this.remove(number)
+        return one
+      }
+      numbers.push(one.number)
+    }
+    for (const { number, table } of changed) {
+      const one = table === null ? this.remove(number) : this.change(number, table, undefined)
+      if (one instanceof InputError) return one
+    }
+    return numbers
+  }
+
+  /** Returns why these edits would be refused. */
+  errorOf({ added = [], changed = [] }: RuleEdits): InputError | undefined {
+    return [
+      ...added.flatMap(({ before, table }) => [this.read(table), this.indexBefore(before)]),
+      ...changed.map(({ table }) => table && this.read(table))
+    ].find((one) => one instanceof InputError)
+  }
+
+  /** Changes nothing. `edited` has the rules that come or go, and `rules` makes the list as `edit` would leave it. */
+  after({ added = [], changed = [] }: RuleEdits) {
+    const parsed = (table: RuleTable | null) => {
+      const kept = table === null ? undefined : this.read(table)
+      return kept === undefined || kept instanceof InputError ? [] : [kept]
+    }
+    const additions = Map.groupBy(
+      added.map(({ before, table }) => ({ before, rules: parsed(table) })),
+      (one) => one.before
+    )
+    const replacements = new Map(changed.map(({ number, table }) => [number, parsed(table)]))
+    const addedBefore = (number?: number) => additions.get(number)?.flatMap(({ rules }) => rules) ?? []
+    const edited = [
+      ...[...additions.keys()].flatMap(addedBefore),
+      ...[...replacements].flatMap((
+        [number, rules]
+      ) => [...rules, ...[this.rules.find(hasNumber(number)) ?? []].flat()])
+    ]
+    const rules = () => [
+      ...this.list.flatMap((one) => [...addedBefore(one.number), ...replacements.get(one.number) ?? [one]]),
+      ...addedBefore()
+    ]
+    return { edited: edited.map(({ rule }) => rule), rules }
   }
 
   /** Returns undefined if there is no such rule. */

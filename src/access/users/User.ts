@@ -5,6 +5,7 @@ import { shortUserName, type TenantKey, tenantNameIn, tenantNameOf } from "../..
 import { mergeByKey, type RecordKind } from "../../store/RecordKind.ts"
 import type { Allow } from "../authentication/Authenticator.ts"
 import { formatPasswordHash, parsePasswordHash, type PasswordHash } from "../authentication/passwords/PasswordHash.ts"
+import type { Subject } from "../rules/Rule.ts"
 import { type ScramKeys, type ScramMechanism, scramMechanisms } from "../scram/ScramKeys.ts"
 import { StoredTenantKey } from "../tenants/Tenant.ts"
 
@@ -133,3 +134,7 @@ export const userKind = {
   damage: "lock",
   backup: "whole"
 } satisfies RecordKind<User>
+
+/** `key` is `auth_users.key`. */
+export const isClientOfUser = ({ by = "", clientId, tenant, userName }: Subject, name: string, key: string): boolean =>
+  (key === "client_id" && (tenant === undefined || isStoredLogin(by)) ? clientId : userName) === name

@@ -13,6 +13,18 @@ type Client = Pick<Subject, "certificateName" | "clientId" | "tenant" | "userNam
 
 const hasChosenPassword = (user: User | undefined): boolean => user !== undefined && !isGenerated(user.passwordHash)
 
+export const restrictionOf = (
+  user: Pick<User, "clientId" | "isDisabled"> | undefined,
+  { clientId }: Client
+): MqttRefusal | undefined => {
+  if (user?.isDisabled === true) {
+    return { reasonCode: ReasonCode.NotAuthorized, reason: "the user is disabled", blame: "nobody" }
+  }
+  return user?.clientId === undefined || user.clientId === clientId
+    ? undefined
+    : { reasonCode: ReasonCode.ClientIdentifierNotValid, reason: "the user is bound to another client id" }
+}
+
 export class UserDatabase extends NamedRecords<User> {
   /** Called after each change, wherever it came from. Cached results may be wrong after a change. */
   readonly onChange = new Signal()
@@ -40,14 +52,7 @@ export class UserDatabase extends NamedRecords<User> {
    * checked the names, by any authenticator. `key` is `auth_users.key`.
    */
   refusalOf(client: Client, key: string): MqttRefusal | undefined {
-    if (this.restricted === 0) return undefined
-    const user = this.userOf(client, key)
-    if (user?.isDisabled === true) {
-      return { reasonCode: ReasonCode.NotAuthorized, reason: "the user is disabled", blame: "nobody" }
-    }
-    return user?.clientId === undefined || user.clientId === client.clientId
-      ? undefined
-      : { reasonCode: ReasonCode.ClientIdentifierNotValid, reason: "the user is bound to another client id" }
+    return this.restricted === 0 ? undefined : restrictionOf(this.userOf(client, key), client)
   }
 
   /** True if the login of this client is only valid with its client id. */
@@ -59,7 +64,7 @@ export class UserDatabase extends NamedRecords<User> {
     return this.userOf(client, key)?.clientId === clientId
   }
 
-  private userOf({ certificateName, clientId, tenant, userName }: Client, key: string): User | undefined {
+  userOf({ certificateName, clientId, tenant, userName }: Client, key: string): User | undefined {
     const certified = tenant && certificateName
       ? qualifiedUserName(tenantNameOf(tenant), certificateName)
       : certificateName

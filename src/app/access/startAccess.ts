@@ -12,7 +12,7 @@ import { Leaks } from "../../access/leaks/Leaks.ts"
 import { Removals } from "../../access/removal/Removals.ts"
 import { UserRemovals } from "../../access/removal/UserRemoval.ts"
 import type { InForce } from "../../access/rules/Authorization.ts"
-import { makeRulesReader } from "../../access/rules/makeRulesReader.ts"
+import { makeRulesReader, makeRulesReaderAlone } from "../../access/rules/makeRulesReader.ts"
 import { RuleDatabase, ruleKind } from "../../access/rules/RuleDatabase.ts"
 import { Scram } from "../../access/scram/Scram.ts"
 import { ClientCas } from "../../access/tenants/ClientCas.ts"
@@ -46,9 +46,16 @@ export type AccessControl = Readonly<Effect.Success<ReturnType<typeof startAcces
 export const readAccessRules = Effect.fn("readAccessRules")(function* (
   { clock: { now }, counters, log, onOverload, settings }: Foundation
 ) {
-  const read = yield* makeRulesReader({ log, counters, now, onOverload }, (yield* ProgramParts).accessRules)
+  const { accessRules } = yield* ProgramParts
+  const read = yield* makeRulesReader({ log, counters, now, onOverload }, accessRules)
   const inForce: InForce = { authorization: yield* read(settings) }
-  return { read, inForce }
+  /** Access rules that are only tried must leave no warnings and no counts. */
+  const tryOut = (next: Settings) =>
+    Effect.flatMap(
+      makeRulesReaderAlone,
+      (readAlone) => Effect.map(readAlone(next), (read) => accessRules === undefined ? read : read.behind(accessRules))
+    )
+  return { read, tryOut, inForce }
 })
 
 /** Security fails closed: if access records or stored settings are lost, the node is locked. */
@@ -99,6 +106,15 @@ export const startAccess = Effect.fn("startAccess")(function* (
   /** Reads the access rules again. They hold from the next packet on. If a file is invalid, the former ones stay. */
   const replaceRules = (next: Settings) =>
     Effect.map(rules.read(next), (read) => void (rules.inForce.authorization = read.replacing(builtIn.rules.set)))
+  const tryOutRules = (next: Settings) =>
+    rules.tryOut(next).pipe(
+      Effect.map((read): InForce => ({
+        authorization: read.replacing(builtIn.rules.set),
+        ...(rules.inForce.fence !== undefined || next.tenants.createsAtLogin) && { fence: fenceOf(next) }
+      })),
+      // The former ones stay in force then.
+      Effect.catchTag("RulesInvalid", () => Effect.undefined)
+    )
   live.beforeChange(Effect.fnUntraced(function* ({ next, refuse }) {
     yield* Effect.catch(replaceRules(next), ({ errors }) => refuse("access rules", errors))
     builtIn.change(next)
@@ -106,7 +122,14 @@ export const startAccess = Effect.fn("startAccess")(function* (
     yield* Effect.catch(authentication.reload(next), ({ errors }) => refuse("authentication", errors))
   }))
   live.onChange((_, { next }) => bans.change(next.bans))
-  return { rules, builtIn: { ...builtIn, passwords: authentication.passwords }, authentication, bans, replaceRules }
+  return {
+    rules,
+    builtIn: { ...builtIn, passwords: authentication.passwords },
+    authentication,
+    bans,
+    replaceRules,
+    tryOutRules
+  }
 })
 
 /** Reads the records of the state "access" from the store: users, access rules, API keys, bans and the others. */

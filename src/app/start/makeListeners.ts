@@ -1,7 +1,7 @@
 // Makes the listeners for a late step of a start. Clients can connect once the broker has opened them.
 import { Effect, type Scope } from "effect"
 import type { Ban } from "../../access/bans/Ban.ts"
-import { BanList } from "../../access/bans/BanList.ts"
+import { onlyBan } from "../../access/bans/BanList.ts"
 import { openFileLimit } from "../../base/platform/openFileLimit.ts"
 import { Listeners, sameSettings } from "../../broker/listener/Listeners.ts"
 import { enabledHttpListeners, httpConnections } from "../../config/httpListeners.ts"
@@ -64,8 +64,7 @@ export const makeListeners = Effect.fn("makeListeners")(function* (
 
 /** Disconnects the clients that a new ban covers. Clients that it does not cover notice nothing. */
 const disconnectBanned = (listeners: Pick<Listeners, "open">, ban: Ban): void => {
-  const alone = new BanList()
-  alone.put(ban)
+  const alone = onlyBan(ban)
   for (const { connections } of listeners.open) {
     for (const connection of connections) {
       if (alone.find(connection.subject, -Infinity) === undefined) continue

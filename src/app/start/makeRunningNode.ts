@@ -14,6 +14,7 @@ import type { Refused } from "../../manage/errors.ts"
 import { withParts } from "../../manage/feature/parts.ts"
 import { followHealth, type HealthListener } from "../../manage/health/nodeHealth.ts"
 import { serveStops } from "../../manage/leaks/stopStolen.ts"
+import { serveCosts } from "../../manage/preview/Change.ts"
 import { lazyApi } from "../../manage/server/lazyApi.ts"
 import type { NodeApi } from "../../manage/server/NodeApi.ts"
 import type { NodeParts, Parts } from "../../manage/server/NodeParts.ts"
@@ -55,6 +56,7 @@ export const makeRunningNode = Effect.fnUntraced(
     core.root.startChild(clientLookUps(node, live))
     serveStops(node)
     serveWhoGotIn(node)
+    serveCosts(node)
     const broker: RunningNode = withParts(node, {
       state,
       nodeSettings,
@@ -101,6 +103,7 @@ const withListeners = ({ access, http, node }: Joined, listeners: Listeners) => 
     }),
     reload: (settings: Settings) => live.change(withNodeName(settings), true),
     change: (settings: Settings) => live.change(withNodeName(settings), false),
+    tryOutRules: access.tryOutRules,
     countRevoked: (next: Settings) =>
       access.authentication.tryOut(next).pipe(
         Effect.flatMap((chains) => countRevoked(clients, next, chains)),

@@ -4,7 +4,7 @@
 // Invariant: a session ends earlier only if the setting is lower than a value that this session has seen.
 import type { Work } from "../../base/otp/inSlices.ts"
 import { formatDuration } from "../../base/std/Quantity.ts"
-import { coreDefaults } from "../../config/Settings.ts"
+import { coreDefaults, type Settings } from "../../config/Settings.ts"
 import { setTimer } from "./life/deadlines.ts"
 import type { Session } from "./Session.ts"
 import type { Sessions } from "./Sessions.ts"
@@ -38,8 +38,11 @@ export function* applyPersistentExpiry(sessions: Sessions): Work<void> {
   })
 }
 
-const isOutOfDate = ({ expiryMillis, expirySetting, isFinished, isLeaving, services }: Session): boolean =>
-  expirySetting !== null && expirySetting !== services.settings.session.persistentExpiryMillis && expiryMillis > 0 &&
+const isOutOfDate = (
+  { expiryMillis, expirySetting, isFinished, isLeaving, services }: Session,
+  settings = services.settings
+): boolean =>
+  expirySetting !== null && expirySetting !== settings.session.persistentExpiryMillis && expiryMillis > 0 &&
   !isFinished && !isLeaving
 
 const update = (session: Session): void => {
@@ -51,9 +54,13 @@ const update = (session: Session): void => {
 
 type Terms = Pick<Session, "expiresAt" | "expiryMillis" | "expirySetting">
 
-const termsOf = (session: Session, now: number): Terms => {
-  const { connected, expiresAt, expiryMillis, expirySetting, leftAt, services } = session
-  const { maxExpiryMillis, persistentExpiryMillis: setting } = services.settings.session
+/** True if these settings would bring the end of an offline session forward. */
+export const endsSoonerWith = (session: Session, settings: Settings, now: number): boolean =>
+  isOutOfDate(session, settings) && termsOf(session, now, settings).expiresAt < session.expiresAt
+
+const termsOf = (session: Session, now: number, settings = session.services.settings): Terms => {
+  const { connected, expiresAt, expiryMillis, expirySetting, leftAt } = session
+  const { maxExpiryMillis, persistentExpiryMillis: setting } = settings.session
   if (typeof expirySetting !== "number") {
     // The row does not say who has chosen the expiry. Only its interval hints at it, unless that is "never".
     const isOfSetting = expiryMillis < Infinity &&

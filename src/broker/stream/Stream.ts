@@ -35,6 +35,9 @@ const maxSpentLogs = 64
 /** A tombstone covers all earlier times, so the oldest one can go. */
 const maxTombstones = 64
 
+export const segmentBytesOf = (share: number, bytes: number): number =>
+  Math.min(maxSegmentBytes, share / segmentsAtLeast, Math.max(minSegmentBytes, bytes / 8))
+
 export interface StreamParts extends LogParts {
   readonly log: EventLog
   readonly downtimes: Downtimes
@@ -91,7 +94,7 @@ export class Stream implements Subscriber {
   share = Infinity
   private readonly parts: StreamParts
   private own: StreamLog | undefined = undefined
-  private limits = { maxAgeMillis: Infinity, maxBytes: Infinity, graceBytes: 0 }
+  limits = { maxAgeMillis: Infinity, maxBytes: Infinity, graceBytes: 0 }
   private segmentBytes = maxSegmentBytes
   private readonly watchers = new TopicTrie<Set<Watcher>>()
 
@@ -208,8 +211,7 @@ export class Stream implements Subscriber {
   }
 
   private sizeSegments(): void {
-    const grown = Math.max(minSegmentBytes, this.bytes / 8)
-    this.segmentBytes = Math.min(maxSegmentBytes, this.share / segmentsAtLeast, grown)
+    this.segmentBytes = segmentBytesOf(this.share, this.bytes)
   }
 
   ownLog(): StreamLog {

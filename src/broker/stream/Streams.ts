@@ -27,7 +27,7 @@ import { BlockStore } from "./log/BlockStore.ts"
 import { blockKind, logKind, parseKey, partKey, runKind, seenLossKind, segmentKind } from "./log/records.ts"
 import { readLogRecords, type RestoredLogs, restoreLogs } from "./log/restoreLogs.ts"
 import { SegmentReader } from "./log/SegmentReader.ts"
-import type { StreamLog } from "./log/StreamLog.ts"
+import type { Span, StreamLog } from "./log/StreamLog.ts"
 import { ReaderCounts } from "./ReaderCounts.ts"
 import { LocalSource } from "./reading/LocalSource.ts"
 import { Position } from "./reading/Position.ts"
@@ -256,24 +256,27 @@ export class Streams extends StreamDirectory {
   }
 
   /** Deletes the messages of a stream on this node. Returns their number. Readers that are behind are told. */
-  readonly clear = Effect.fnUntraced({ self: this }, function* (this: Streams, name: string) {
-    const { journal } = this.parts
-    let deleted = 0
-    const streams = [this.find(name) ?? [], this.ofTenants.partsOf(name)].flat()
-    for (const [stream, log] of streams.flatMap((one) => [...one.logs.values()].map((log) => [one, log] as const))) {
-      log.extendGap()
-      if (log.row.droppedUntil > 0) log.change({ droppedUntil: 0 })
-      for (const { end } = log.head; log.bytes > 0 && log.oldest.first < end;) {
-        // One batch makes and deletes this segment, so it needs no space.
-        if (log.segments.length === 0) log.seal()
-        deleted += log.deleteOldest()
-        log.clearedBefore = log.row.expiredBefore
-        this.ofTenants.recount(stream)
-        yield* awaitBatch(journal, journal.barrier())
+  readonly clear = Effect.fnUntraced(
+    { self: this },
+    function* (this: Streams, name: string, mayGo?: (span: Span) => boolean) {
+      const { journal } = this.parts
+      let deleted = 0
+      const streams = [this.find(name) ?? [], this.ofTenants.partsOf(name)].flat()
+      for (const [stream, log] of streams.flatMap((one) => [...one.logs.values()].map((log) => [one, log] as const))) {
+        log.extendGap()
+        if (log.row.droppedUntil > 0) log.change({ droppedUntil: 0 })
+        for (const { end } = log.head; log.bytes > 0 && log.oldest.first < end && mayGo?.(log.oldest) !== false;) {
+          // One batch makes and deletes this segment, so it needs no space.
+          if (log.segments.length === 0) log.seal()
+          deleted += log.deleteOldest()
+          log.clearedBefore = log.row.expiredBefore
+          this.ofTenants.recount(stream)
+          yield* awaitBatch(journal, journal.barrier())
+        }
       }
+      return deleted
     }
-    return deleted
-  })
+  )
 
   /** Deletes the history of a removed tenant on this node. Returns the number of its messages. */
   readonly purge = Effect.fnUntraced({ self: this }, function* (this: Streams, tenant: TenantKey) {

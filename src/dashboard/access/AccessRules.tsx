@@ -5,7 +5,7 @@ import type { KeptRule, RuleChange, RuleChanged, RulesPage } from "../../manage/
 import { shortened, withMarks } from "../format/names.ts"
 import { mayChange, withQuery } from "../state/api.ts"
 import { isInUse } from "../state/inUse.ts"
-import { change, useLive } from "../state/live.ts"
+import { useLive } from "../state/live.ts"
 import { Shared, useShared } from "../state/Shared.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
@@ -15,6 +15,7 @@ import { Check, Field, type Fields } from "../widgets/Form.tsx"
 import { Badge, showError, tell } from "../widgets/notices.tsx"
 import { Pager, Table, usePages } from "../widgets/Table.tsx"
 import { Text } from "../widgets/Text.tsx"
+import { type ChangeRequest, changeWithPreview } from "../widgets/withPreview.tsx"
 import { InactiveNote, offerActivation } from "./Activation.tsx"
 import { ClaimsField } from "./ClaimsField.tsx"
 
@@ -40,37 +41,48 @@ const subjectOf = (row: KeptRule): string => `${listed(row.rule["effect"])} ${se
 type RuleTable = KeptRule["rule"]
 
 /** The last change that was made on this page, and the request that reverses it. */
-const lastChange = new Shared<{ readonly text: string; readonly undo: () => Promise<unknown> } | undefined>(undefined)
+const lastChange = new Shared<{ readonly text: string; readonly undo: ChangeRequest } | undefined>(undefined)
 
 /** `expected` keeps a page that is out of date from changing another rule. */
-const patch = async ({ number, rule: expected }: KeptRule, wanted: RuleChange): Promise<RuleChanged> =>
-  (await change("PATCH", `rules/${number}`, { ...wanted, expected })).json()
+const patchOf = ({ number, rule: expected }: KeptRule, wanted: RuleChange): ChangeRequest => ({
+  method: "PATCH",
+  path: `rules/${number}`,
+  body: { ...wanted, expected }
+})
 
-const changeRule = async (row: KeptRule, wanted: RuleChange): Promise<void> => {
-  const { number, was_before } = await patch(row, wanted)
-  const { rule = row.rule } = wanted
-  lastChange.set(
-    rule === null
-      ? {
-        text: t.removed(number),
-        undo: () => change("POST", "rules", { rule: row.rule, before: was_before ?? undefined })
-      }
-      : {
-        text: number === row.number ? t.moved(number) : t.edited(row.number, number),
-        undo: () =>
-          patch({ number, rule }, { rule: row.rule, ...wanted.before !== undefined && { before: was_before } })
-      }
-  )
+const changeRule = (row: KeptRule, wanted: RuleChange): Promise<void> => {
+  const next = async (response: Response) => {
+    const { number, was_before }: RuleChanged = await response.json()
+    const { rule = row.rule } = wanted
+    lastChange.set(
+      rule === null
+        ? {
+          text: t.removed(number),
+          undo: { method: "POST", path: "rules", body: { rule: row.rule, before: was_before ?? undefined } }
+        }
+        : {
+          text: number === row.number ? t.moved(number) : t.edited(row.number, number),
+          undo: patchOf({ number, rule }, { rule: row.rule, ...wanted.before !== undefined && { before: was_before } })
+        }
+    )
+  }
+  return changeWithPreview({ ...patchOf(row, wanted), next }, { subject: subjectOf(row) })
 }
 
 const Undo = () => {
   const last = useShared(lastChange)
+  // A second click must not add the rule twice.
   const undo = () => {
+    if (last === undefined) return
     lastChange.set(undefined)
-    last?.undo().then(() => tell(texts.page.done), (error) => {
-      lastChange.set(lastChange.value ?? last)
-      showError(error)
-    })
+    let isDone = false
+    const next = () => {
+      isDone = true
+      if (lastChange.value === last) lastChange.set(undefined)
+      tell(texts.page.done)
+    }
+    void changeWithPreview({ ...last.undo, next }, { isQuiet: true }).catch(showError)
+      .then(() => isDone || lastChange.set(lastChange.value ?? last))
   }
   return last === undefined ? null : (
     <p class="note rule-undo" role="status">
@@ -113,11 +125,16 @@ const positionsOf = (others: ReadonlyArray<KeptRule>, isNew: boolean): Record<st
 const beforeOf = (field: Fields) =>
   field("before") === "" ? {} : { before: field("before") === "end" ? null : Number(field("before").slice(1)) }
 
-const add = async (field: Fields) => {
+const add = (field: Fields) => {
   const rule = ruleOf(field)
-  const { number } = await (await change("POST", "rules", { rule, ...beforeOf(field) })).json()
-  lastChange.set({ text: t.added(number), undo: () => patch({ number, rule }, { rule: null }) })
-  await offerActivation("rules")
+  const next = async (response: Response) => {
+    const { number } = await response.json()
+    lastChange.set({ text: t.added(number), undo: patchOf({ number, rule }, { rule: null }) })
+    await offerActivation("rules")
+  }
+  return changeWithPreview({ method: "POST", path: "rules", body: { rule, ...beforeOf(field) }, next }, {
+    subject: subjectOf({ number: 0, rule })
+  })
 }
 
 const RuleFields = ({ others, rule }: { readonly others: ReadonlyArray<KeptRule>; readonly rule?: RuleTable }) => {

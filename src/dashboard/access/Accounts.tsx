@@ -13,6 +13,7 @@ import { Action } from "../widgets/Dialog.tsx"
 import { Check, Field, type Fields } from "../widgets/Form.tsx"
 import { Pager, Table, usePages } from "../widgets/Table.tsx"
 import { tenantColumn, TenantField, useTenantFilter } from "../widgets/Tenant.tsx"
+import { changeWithPreview, deleteAnyway } from "../widgets/withPreview.tsx"
 import { accountTexts as t } from "./accountTexts.ts"
 
 const manual = "docs/start/secure.md#add-a-dashboard-account"
@@ -87,7 +88,11 @@ export const Accounts = () => {
               subject={name}
               isDangerous
               manual={manual}
-              run={(field) => change("DELETE", `accounts/${inPath(name)}${field("keys") && "?keys=delete"}`)}
+              run={(field) =>
+                changeWithPreview({
+                  method: "DELETE",
+                  path: `accounts/${inPath(name)}${field("keys") && "?keys=delete"}`
+                }, { words: deleteAnyway, subject: name })}
             >
               <KeysChoice account={name} />
             </Action>

@@ -1,6 +1,5 @@
 // Asks an administrator whether the broker shall use the users or the access rules of its store, and says who gets in
 // then. The broker never decides this by itself, because it changes who may connect and what clients may do.
-import { sumOf } from "../../base/std/collections.ts"
 import type { Activation, Subject } from "../../manage/activation/api.ts"
 import type { ConfigChange, ConfigChanged } from "../../manage/config/api.ts"
 import type { Reloaded } from "../../manage/node/api.ts"
@@ -11,14 +10,16 @@ import { Command } from "../widgets/Copy.tsx"
 import { question } from "../widgets/Dialog.tsx"
 import { showError, tell } from "../widgets/notices.tsx"
 import { Text } from "../widgets/Text.tsx"
+import { Costs } from "../widgets/withPreview.tsx"
 
 const t = texts.activation
 
-const send = async (wanted: ConfigChange): Promise<ConfigChanged["nodes"]> =>
-  (await (await change("PATCH", "config", wanted)).json()).nodes
+const send = async (wanted: ConfigChange): Promise<ConfigChanged> => (await change("PATCH", "config", wanted)).json()
 
 const store = async (activation: Activation): Promise<void> => {
-  const faults = (await send(activation.change)).flatMap(({ faults, node }) => faults.map((one) => `${node}: ${one}`))
+  const faults = (await send(activation.change)).nodes.flatMap(({ faults, node }) =>
+    faults.map((one) => `${node}: ${one}`)
+  )
   tell(faults.length === 0 ? texts.page.done : t.notEverywhere(faults.join("; ")))
 }
 
@@ -30,10 +31,8 @@ const reload = async (subject: Subject): Promise<void> => {
 }
 
 const confirm = async (subject: Subject, activation: Activation, next?: () => Promise<void>): Promise<void> => {
-  const { obstacle, toml } = activation
-  const foreseen = obstacle === undefined ? await send({ ...activation.change, dry_run: true }) : []
-  const clients = sumOf(foreseen, ({ disconnects }) => disconnects)
-  const consequences = [...activation.consequences, ...clients === 0 ? [] : [t.disconnects(clients)]]
+  const { consequences, obstacle, toml } = activation
+  const foreseen = obstacle === undefined ? await send({ ...activation.change, dry_run: true }) : undefined
   question.set({
     manual: "docs/concepts/security.md#users-accounts-and-api-keys",
     words: { title: t[subject].question, verb: obstacle === undefined ? t.turnOn : t.reload },
@@ -48,6 +47,7 @@ const confirm = async (subject: Subject, activation: Activation, next?: () => Pr
             </li>
           ))}
         </ul>
+        <Costs of={foreseen?.preview} />
         {obstacle !== undefined && (
           <>
             <p class="note warn">{obstacle}</p>

@@ -1,18 +1,18 @@
 // The clients, users and addresses that may not connect.
 import { parseName } from "../../config/tenantNames.ts"
 import type { BansPage } from "../../manage/bans/api.ts"
-import type { ClientsPage } from "../../manage/clients/api.ts"
-import { ask, withQuery } from "../state/api.ts"
+import { withQuery } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { clientText } from "../state/tenants.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { ctl } from "../widgets/Copy.tsx"
-import { Action, question } from "../widgets/Dialog.tsx"
+import { Action } from "../widgets/Dialog.tsx"
 import { Field, type Fields } from "../widgets/Form.tsx"
 import { Table } from "../widgets/Table.tsx"
 import { TenantField, TenantTag, useTenantFilter } from "../widgets/Tenant.tsx"
 import { Name, Time } from "../widgets/Text.tsx"
+import { changeWithPreview } from "../widgets/withPreview.tsx"
 
 const t = texts.bans
 const c = texts.columns
@@ -25,16 +25,14 @@ export const BanFields = () => (
   </>
 )
 
-/** A ban of a user or an address may hit many clients. Then the page asks again, with their number. */
-export const addBan = async (kind: string, value: string, field: Fields, tenant?: string): Promise<void> => {
-  const milliseconds = Number(field("minutes")) * 60_000 || null
-  const run = () => change("POST", "bans", { kind, value, tenant, reason: field("reason"), milliseconds })
-  const name = kind === "user_name" ? parseName(value, tenant).full : value
-  const hit = kind === "client_id"
-    ? 0
-    : (await ask<ClientsPage>(withQuery("clients", { [kind]: name, limit: 0 }))).total
-  if (hit === 0) await run()
-  else question.set({ words: t.confirm(hit), subject: name, isDangerous: true, run })
+/** If the ban costs more than the connection of one client id, the page asks again. */
+export const addBan = (kind: string, value: string, field: Fields, tenant?: string): Promise<void> => {
+  const body = { kind, value, tenant, reason: field("reason"), milliseconds: Number(field("minutes")) * 60_000 || null }
+  return changeWithPreview({ method: "POST", path: "bans", body }, {
+    words: ({ disconnects }) => t.confirm(disconnects),
+    subject: kind === "user_name" ? parseName(value, tenant).full : value,
+    expectedDisconnects: kind === "client_id" ? 1 : 0
+  })
 }
 
 export const Bans = () => {

@@ -12,6 +12,7 @@ import { Check, Field, type Fields } from "../widgets/Form.tsx"
 import { Pager, Table, usePages } from "../widgets/Table.tsx"
 import { tenantColumn, TenantField, useTenantFilter } from "../widgets/Tenant.tsx"
 import { Text, Time } from "../widgets/Text.tsx"
+import { changeWithPreview, deleteAnyway } from "../widgets/withPreview.tsx"
 import { declareLeaked } from "./leaks.ts"
 
 const t = texts.keys
@@ -87,10 +88,12 @@ export const Keys = () => {
               subject={name}
               isDangerous
               manual="docs/reference/security.md#stolen-credentials"
-              run={async (field) => {
-                await change("DELETE", removalPath("keys", name))
-                if (field("leaked") !== "") await declareLeaked("key", name)
-              }}
+              run={(field) =>
+                changeWithPreview({
+                  method: "DELETE",
+                  path: removalPath("keys", name),
+                  next: () => field("leaked") !== "" && declareLeaked("key", name)
+                }, { words: deleteAnyway, subject: name })}
             >
               <Check label={texts.leaks.choose} name="leaked" />
             </Action>

@@ -14,6 +14,7 @@ import { askToPurge } from "../widgets/Purge.tsx"
 import { Pager, Table, usePages } from "../widgets/Table.tsx"
 import { ClientTenantField, tenantColumn, useTenantFilter } from "../widgets/Tenant.tsx"
 import { Name } from "../widgets/Text.tsx"
+import { changeWithPreview, deleteAnyway } from "../widgets/withPreview.tsx"
 import { InactiveNote, offerActivation, withAccessRules } from "./Activation.tsx"
 import { declareLeaked } from "./leaks.ts"
 
@@ -134,12 +135,15 @@ export const Users = () => {
   )
 }
 
-const removeLogin = async (name: string, field: Fields): Promise<void> => {
+const removeLogin = (name: string, field: Fields): Promise<void> => {
   const isLeaked = field("leaked") !== ""
+  const next = async () => {
+    if (!isLeaked || await declareLeaked("user", name)) return
+    await change("POST", `users/${inPath(name)}/kick`).catch(showError)
+  }
   // A kick would publish the wills before the leak is declared.
-  await change("DELETE", removalPath("users", name, isLeaked ? { kick: "false" } : {}))
-  if (!isLeaked || await declareLeaked("user", name)) return
-  await change("POST", `users/${inPath(name)}/kick`).catch(showError)
+  const path = removalPath("users", name, isLeaked ? { kick: "false" } : {})
+  return changeWithPreview({ method: "DELETE", path, next }, { words: deleteAnyway, subject: name })
 }
 
 const remove = async (name: string, field: Fields): Promise<unknown> =>
@@ -156,10 +160,11 @@ const Actions = ({ client_id, disabled = false, name }: KeptUser) => (
       manual={manual}
       subject={name}
       run={(field) =>
-        change("PATCH", `users/${inPath(name)}`, {
-          disabled: field("disabled") !== "",
-          client_id: field("client_id") || null
-        })}
+        changeWithPreview({
+          method: "PATCH",
+          path: `users/${inPath(name)}`,
+          body: { disabled: field("disabled") !== "", client_id: field("client_id") || null }
+        }, { subject: name })}
     >
       <Field label={t.clientId} name="client_id" defaultValue={client_id} placeholder={t.anyClientId} wide />
       <Check label={t.disable} name="disabled" defaultChecked={disabled} />

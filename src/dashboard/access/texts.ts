@@ -79,7 +79,6 @@ export const accessTexts = {
   activation: {
     turnOn: "Turn on",
     reload: "Reload settings",
-    disconnects: (clients: number) => `This disconnects ${counted(clients, "client")} now.`,
     notEverywhere: (errors: string) => `The change is stored, but not in force on every node. ${errors}`,
     addedOnly: (error: string) => `It was added, but it may have no effect yet. ${error}`,
     users: {
@@ -109,7 +108,10 @@ export const accessTexts = {
     minutes: { 10: "10 minutes", 60: "1 hour", 1440: "1 day", always: "without end" },
     first: (count: number) => `These are the first ${count}. "emqttd ctl bans list" shows more.`,
     add: { verb: "Add ban", title: "Ban a client, a user or an address" },
-    confirm: (clients: number) => ({ verb: "Ban", title: `Ban and disconnect ${counted(clients, "client")}?` }),
+    confirm: (clients: number) => ({
+      verb: "Ban",
+      title: clients === 0 ? "Ban anyway?" : `Ban and disconnect ${counted(clients, "client")}?`
+    }),
     remove: { verb: "Remove", title: "Remove this ban?" }
   },
   keys: {

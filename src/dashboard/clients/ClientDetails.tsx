@@ -16,6 +16,7 @@ import { Action } from "../widgets/Dialog.tsx"
 import { Alert, Badge, type Tone } from "../widgets/notices.tsx"
 import { Table } from "../widgets/Table.tsx"
 import { Name, Paragraph, Text, Time } from "../widgets/Text.tsx"
+import { DeleteAction } from "../widgets/withPreview.tsx"
 import { LastValues } from "./LastValues.tsx"
 import { subscriptionTexts } from "./texts.ts"
 import { useNearMisses } from "./useNearMisses.ts"
@@ -80,14 +81,7 @@ export const ClientDetails = ({ id: name, tenant }: ClientName) => {
             run={() => change("DELETE", path)}
           />
         )}
-        {client?.connected === false && (
-          <Action
-            words={t.end(client.session.owed)}
-            subject={subject}
-            isDangerous
-            run={() => change("DELETE", pathIn("sessions"))}
-          />
-        )}
+        {client?.connected === false && <DeleteAction words={t.end} subject={subject} path={pathIn("sessions")} />}
         {isOpen("bans", "POST") && (
           <Action
             words={isAddress ? t.banAddress : t.ban}

@@ -1,4 +1,5 @@
 // Deletes the sessions of clients that have been offline for some days. A dry run counts them first.
+import { previewOf } from "../../manage/preview/Preview.ts"
 import type { SessionsDeleted } from "../../manage/sessions/api.ts"
 import { mayChange, withQuery } from "../state/api.ts"
 import { change } from "../state/live.ts"
@@ -6,6 +7,7 @@ import { texts } from "../texts.ts"
 import { question } from "../widgets/Dialog.tsx"
 import { Field, type Fields } from "../widgets/Form.tsx"
 import { TenantField } from "../widgets/Tenant.tsx"
+import { withPreview } from "../widgets/withPreview.tsx"
 import { deletionTexts as t } from "./texts.ts"
 
 const secondsPerDay = 86_400
@@ -25,12 +27,16 @@ const count = async (field: Fields): Promise<void> => {
     prefix: field("prefix") || undefined,
     tenant: field("tenant") || undefined
   }
-  const { messages, sessions } = await remove({ ...filter, dry_run: "true" })
-  if (sessions === 0) throw new Error(t.noMatch)
-  question.set({
-    words: t.confirm(sessions, messages),
-    isDangerous: true,
-    run: () => remove({ ...filter, dry_run: "false" })
+  const dryRun = async (as_of?: string) => {
+    const { preview = previewOf([]), sessions } = await remove({ ...filter, dry_run: "true", as_of })
+    if (sessions === 0) throw new Error(t.noMatch)
+    return preview
+  }
+  await withPreview({
+    words: ({ costs, deletes }) => t.confirm(costs.find(({ of }) => of === "sessions")?.count ?? 0, deletes),
+    isAlwaysAsked: true,
+    dryRun,
+    run: ({ as_of }) => remove({ ...filter, dry_run: "false", as_of })
   })
 }
 

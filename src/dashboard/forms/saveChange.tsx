@@ -1,6 +1,8 @@
 // Makes a change of the stored settings, and shows its effect on each node before and after. A change that closes or
-// removes something needs a confirmation, which names what the dry run has found.
+// costs something needs a confirmation, which names what the dry run has found.
 import type { ConfigChange, ConfigChanged, NodeOutcome } from "../../manage/config/api.ts"
+import type { Preview } from "../../manage/preview/api.ts"
+import { previewLines, previewOfNodes } from "../../manage/preview/Preview.ts"
 import { send } from "../state/api.ts"
 import { isInUse } from "../state/inUse.ts"
 import { change } from "../state/live.ts"
@@ -8,9 +10,10 @@ import { route } from "../state/route.ts"
 import { Shared, useShared } from "../state/Shared.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
-import { type DialogContent, question } from "../widgets/Dialog.tsx"
+import type { DialogContent } from "../widgets/Dialog.tsx"
 import { Badge, showError, type Tone } from "../widgets/notices.tsx"
 import { Name, Paragraph, Text } from "../widgets/Text.tsx"
+import { Costs, withPreview } from "../widgets/withPreview.tsx"
 import { renewForms } from "./basis.tsx"
 import { Differences } from "./Differences.tsx"
 
@@ -29,32 +32,31 @@ interface Saving {
   readonly asks?: Confirmation | undefined
 }
 
-const disrupts = ({ closes, disconnects }: NodeOutcome): boolean => closes.length > 0 || disconnects > 0
+const previewIn = ({ nodes, preview }: ConfigChanged): Preview => preview ?? previewOfNodes(nodes)
 
 export const saveChange = async (wanted: ConfigChange, { asks, onSaved }: Saving): Promise<void> => {
-  const dryRun = await send<ConfigChanged>("PATCH", "config", { ...wanted, dry_run: true })
-  const run = async () => {
-    const outcome: ConfigChanged = await (await change("PATCH", "config", { revision: dryRun.revision, ...wanted }))
-      .json()
-    await onSaved?.()
-    savedAt = location.hash
-    saved.set({ ...outcome, undone: wanted.undo })
-    scrollTo(0, 0)
-  }
-  if (asks === undefined && !dryRun.nodes.some((node) => disrupts(node) || node.state === "failed")) return run()
-  question.set({
+  const first = await send<ConfigChanged>("PATCH", "config", { ...wanted, dry_run: true })
+  const request = { revision: first.revision, ...wanted }
+  await withPreview({
     ...asks ?? { words: t.confirm },
-    manual: "docs/operate/configure.md#undo-a-change",
-    isDangerous: true,
+    isAlwaysAsked: asks !== undefined ||
+      first.nodes.some(({ closes, state }) => closes.length > 0 || state === "failed"),
     isQuiet: true,
-    run,
+    dryRun: async () => previewIn(await send<ConfigChanged>("PATCH", "config", { ...request, dry_run: true })),
+    run: async ({ confirm }) => {
+      const outcome: ConfigChanged = await (await change("PATCH", "config", { ...request, confirm })).json()
+      await onSaved?.()
+      savedAt = location.hash
+      saved.set({ ...outcome, undone: wanted.undo })
+      scrollTo(0, 0)
+    },
     children: (
-      <div class="wide preview">
-        {(wanted.restore ?? wanted.undo) !== undefined && <Differences of={dryRun.difference} />}
-        <Effects of={dryRun} />
-      </div>
+      <>
+        {(wanted.restore ?? wanted.undo) !== undefined && <Differences of={first.difference} />}
+        <Effects of={{ ...first, preview: undefined }} />
+      </>
     )
-  })
+  }, previewIn(first))
 }
 
 const tones: Readonly<Record<NodeOutcome["state"], Tone>> = {
@@ -65,10 +67,10 @@ const tones: Readonly<Record<NodeOutcome["state"], Tone>> = {
   ignored: "idle"
 }
 
-export const Effects = ({ of: { dry_run, nodes, warnings } }: { readonly of: ConfigChanged }) => (
+export const Effects = ({ of: { dry_run, nodes, preview, warnings } }: { readonly of: ConfigChanged }) => (
   <ul class="effects">
     {nodes.map((outcome) => {
-      const { effects, faults, need_restart, node, state } = outcome
+      const { closes, effects, faults, need_restart, node, state } = outcome
       const restart = need_restart.length === 0 ? [] : [t.needRestart(need_restart)]
       const lines = [...effects, ...restart, ...faults]
       return (
@@ -83,16 +85,23 @@ export const Effects = ({ of: { dry_run, nodes, warnings } }: { readonly of: Con
               {state !== "would_apply" && <Badge tone={tones[state]}>{t.states[state]}</Badge>}
             </p>
           )}
-          {(lines.length === 0 && dry_run ? [t.noEffect] : lines).map((line) => (
-            <Paragraph
-              key={line}
-              class={`effect ${disrupts(outcome) || restart.includes(line) ? "warn" : tones[state]}`}
-              of={line}
-            />
-          ))}
+          {(lines.length === 0 && dry_run && !outcome.costs?.some(({ count }) => count > 0)
+            ? [t.noEffect]
+            : lines).map((line) => (
+              <Paragraph
+                key={line}
+                class={`effect ${closes.length > 0 || restart.includes(line) ? "warn" : tones[state]}`}
+                of={line}
+              />
+            ))}
         </li>
       )
     })}
+    {previewLines(preview).length > 0 && (
+      <li class="preview">
+        <Costs of={preview} />
+      </li>
+    )}
     {warnings.map((warning) => (
       <li key={warning} class="effect warn">
         <Text of={warning} />
@@ -100,6 +109,9 @@ export const Effects = ({ of: { dry_run, nodes, warnings } }: { readonly of: Con
     ))}
   </ul>
 )
+
+const toneOf = ({ nodes, preview }: ConfigChanged): Tone =>
+  nodes.some(({ state }) => state === "failed") ? "bad" : preview?.needs_confirmation ? "warn" : "good"
 
 /** Shows the outcome of the last change, until the user goes elsewhere. */
 export const Saved = () => {
@@ -114,7 +126,7 @@ export const Saved = () => {
     </>
   )
   return (
-    <div class={`saved ${outcome?.nodes.some(({ state }) => state === "failed") ? "bad" : "good"}`} role="status">
+    <div class={`saved ${outcome === undefined ? "good" : toneOf(outcome)}`} role="status">
       {outcome && (
         <Card
           title={outcome.difference.length === 0

@@ -2,6 +2,7 @@
 import { useState } from "preact/hooks"
 import { counted } from "../../base/std/text.ts"
 import type { QueueDeletion, QueuedMessage, QueuePage } from "../../manage/queues/api.ts"
+import { withPart } from "../../manage/queues/deleteInParts.ts"
 import { inPath, withQuery } from "../state/api.ts"
 import { change } from "../state/live.ts"
 import { clientText, tenantFlag } from "../state/tenants.ts"
@@ -34,23 +35,21 @@ const t = {
 
 type Choice = { readonly id: string } | { readonly filter: string } | { readonly all: "true" }
 
-/** Returns the number of messages, which is never 0. A long queue takes several requests. */
+/** The result has at least one message. A long queue takes several requests. */
 const remove = async (
   path: string,
   choice: Choice & Pick<Props, "tenant">,
-  dry_run: "true" | "false"
-): Promise<number> => {
-  let [messages, inFlight] = [0, 0]
-  let after: string | undefined
+  dry_run: "true" | "false",
+  asOf?: string
+): Promise<QueueDeletion> => {
+  let sum: QueueDeletion | undefined
   do {
-    const part: QueueDeletion = await (await change("DELETE", withQuery(path, { ...choice, dry_run, after }))).json()
-    if (part.missing?.length) throw new Error(texts.page.missing(part.missing.map(({ node }) => node)))
-    messages += part.messages
-    inFlight += part.in_flight
-    after = part.next ?? undefined
-  } while (after !== undefined)
-  if (messages === 0) throw new Error(inFlight > 0 ? t.stays(inFlight) : t.gone)
-  return messages
+    const query = { ...choice, dry_run, after: sum?.next ?? undefined, as_of: asOf ?? sum?.preview?.as_of }
+    sum = withPart(sum, await (await change("DELETE", withQuery(path, query))).json())
+    if (sum.missing?.length) throw new Error(texts.page.missing(sum.missing.map(({ node }) => node)))
+  } while (sum.next !== null)
+  if (sum.messages === 0) throw new Error(sum.in_flight > 0 ? t.stays(sum.in_flight) : t.gone)
+  return sum
 }
 
 interface Props {
@@ -74,11 +73,12 @@ export const Queue = ({ name, of, tenant }: Props) => {
   }
   const askToDelete = async () => {
     const choice = filter === "" ? { all: "true", tenant } as const : { filter, tenant }
+    const { messages, preview } = await remove(path, choice, "true")
     question.set({
-      words: t.many(await remove(path, choice, "true")),
+      words: t.many(messages),
       subject: filter === "" ? subject : `${subject} · ${filter}`,
       isDangerous: true,
-      run: () => remove(path, choice, "false").finally(refresh)
+      run: () => remove(path, choice, "false", preview?.as_of).finally(refresh)
     })
   }
   const deleteButton = ({ id, topic }: QueuedMessage) => (

@@ -14,12 +14,13 @@ const t = texts.retained
 const c = texts.columns
 
 const askToDelete = async (filter: string): Promise<void> => {
-  const { matching }: RetainedDeleted = await (await change("DELETE", withQuery("retained", { filter }))).json()
+  const { matching, preview }: RetainedDeleted = await (await change("DELETE", withQuery("retained", { filter })))
+    .json()
   question.set({
     words: t.remove(matching),
     subject: filter,
     isDangerous: true,
-    run: () => change("DELETE", withQuery("retained", { filter, confirm: matching }))
+    run: () => change("DELETE", withQuery("retained", { filter, confirm: matching, as_of: preview?.as_of }))
   })
 }
 

@@ -1,6 +1,7 @@
 // Shows what the removal of a tenant or a user deletes. The removal needs the value `confirm` of this preview.
+import { costsHaveGrown } from "../../manage/preview/Preview.ts"
 import type { RemovalPreview, Removed } from "../../manage/removal/api.ts"
-import { items } from "../../manage/removal/items.ts"
+import { hasGrown, items } from "../../manage/removal/items.ts"
 import { ask } from "../state/api.ts"
 import { change } from "../state/live.ts"
 import { texts } from "../texts.ts"
@@ -21,11 +22,13 @@ interface Purge {
   readonly done?: () => void
 }
 
-export const askToPurge = async ({ asksForName, done, pathOf, previewPath, words }: Purge): Promise<void> => {
+export const askToPurge = async (purge: Purge, isAskedAgain = false): Promise<void> => {
+  const { asksForName, done, pathOf, previewPath, words } = purge
   const { confirm, counts, missing, name } = await ask<RemovalPreview>(previewPath)
   const rows = Object.entries(counts).map(([item, count]) => [nouns.get(item) ?? item, count] as const)
   const run = async (field: Fields) => {
     if (asksForName && field("name") !== name) throw new Error(t.wrongName)
+    if (hasGrown(counts, (await ask<RemovalPreview>(previewPath)).counts)) return askToPurge(purge, true)
     const { pending }: Removed = await (await change("DELETE", pathOf(confirm))).json()
     tell(pending.length === 0 ? texts.page.done : t.pending(pending.map(({ node }) => node)))
     done?.()
@@ -33,6 +36,7 @@ export const askToPurge = async ({ asksForName, done, pathOf, previewPath, words
   const children = (
     <>
       <div class="removal">
+        {isAskedAgain && <p class="cost bad" role="alert">{costsHaveGrown}</p>}
         {rows.length === 0 ? <p>{t.nothing}</p> : <Properties of={rows} />}
         <MissingNodes of={missing} />
       </div>

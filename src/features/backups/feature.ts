@@ -10,6 +10,7 @@ export const backups: Feature = {
   name: "backups",
   settings,
   management,
+  costs: { isNeeded: ({ backup }) => backup.directory !== "", load: () => import("./costs.ts") },
   alerts,
   extensions: [{
     noun: "backup",

@@ -10,6 +10,7 @@ export const bridges: Feature = {
   name: "bridges",
   settings,
   management,
+  costs: { isNeeded: ({ bridges }) => bridges.length > 0, load: () => import("./costs.ts") },
   alerts,
   upgradeSteps: async () => (await import("./upgradeSteps.ts")).upgradeSteps,
   extensions: [{

@@ -6,7 +6,7 @@ import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
 import { namedArgument, requiredFlag, switchFlag, tenantOfClient } from "../../base/terminal/flags.ts"
 import { plain } from "../../base/terminal/render.ts"
 import { ask, print, printsJson, wrongUsage } from "../../manage/ctl/subcommand.ts"
-import { removalFlags } from "../../manage/removal/ctlConfirm.ts"
+import { previewFlags } from "../../manage/preview/ctl.ts"
 import type { DeviceRemoval, RemovalItem, RemovalQuery } from "./removal/api.ts"
 
 const hintFor = ({ kind }: RemovalItem, isBanned: boolean): string =>
@@ -35,7 +35,7 @@ export const removeCommand = Command.make("remove", {
   ban: switchFlag("ban", "Also ban its client id, and a user name that the broker cannot revoke"),
   revoke: requiredFlag("revoke", "NAME", "Revoke this user or certificate although other devices may need it")
     .pipe(Flag.atLeast(0)),
-  ...removalFlags
+  ...previewFlags
 }, ({ ban, clientId, isConfirmed, isDryRun, retained, revoke, tenant }) =>
   Effect.gen(function* () {
     const send = (more: RemovalQuery) =>

@@ -4,7 +4,9 @@ import { HttpApiEndpoint } from "effect/http-api"
 import { sumOf } from "../../base/std/collections.ts"
 import { type All, merged, missing } from "../../manage/combining.ts"
 import { declared, group } from "../../manage/endpoint.ts"
-import { NotFound, Refused } from "../../manage/errors.ts"
+import { Invalid, NotFound, Refused } from "../../manage/errors.ts"
+import { aboutDeletion, deletionQuery, preview } from "../../manage/preview/api.ts"
+import { jointPreview } from "../../manage/preview/Preview.ts"
 import { sourceStates } from "./source/SourceStatus.ts"
 
 export const ListedKafkaSource = Schema.Struct({
@@ -72,7 +74,7 @@ export const KafkaDeadLetters = Schema.Struct({
 })
 export type KafkaDeadLetters = typeof KafkaDeadLetters.Type
 
-export const KafkaLetterCount = Schema.Struct({ removed: Schema.Int, left: Schema.Int })
+export const KafkaLetterCount = Schema.Struct({ removed: Schema.Int, left: Schema.Int, preview })
 type KafkaLetterCount = typeof KafkaLetterCount.Type
 
 /** The state is that of the node which runs the source. Other nodes may have run it before, so the counters add up. */
@@ -144,9 +146,17 @@ export const KafkaSourcesApi = group("kafkaSources", {
       "Uses the present settings. Those that fail again stay. The messages come after later ones of their key.",
     combining: merged("members", combinedCount, whole)
   })),
-  HttpApiEndpoint.delete("discard", "/:name/dead-letters", { ...ofLetters }).pipe(declared({
+  HttpApiEndpoint.delete("discard", "/:name/dead-letters", {
+    ...ofLetters,
+    query: deletionQuery,
+    error: [Invalid, NotFound, Refused]
+  }).pipe(declared({
     summary: "Delete the dead letters of a Kafka source",
-    description: "Their records stay in Kafka, but the source does not read them again.",
-    combining: merged("members", combinedCount, whole)
+    description: `Their records stay in Kafka, but the source does not read them again. ${aboutDeletion}`,
+    combining: merged<KafkaLetterCount>(
+      "members",
+      (all, byNode) => ({ ...combinedCount(all), preview: jointPreview(byNode) }),
+      whole
+    )
   }))
 ])

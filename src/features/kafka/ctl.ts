@@ -5,6 +5,7 @@ import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
 import { namedArgument } from "../../base/terminal/flags.ts"
 import { aligned, plain, timeText } from "../../base/terminal/render.ts"
 import { ask, askAndPrint, inHelp, print, printsJson } from "../../manage/ctl/subcommand.ts"
+import { previewAndChange, previewFlags } from "../../manage/preview/ctl.ts"
 import type { Bytes, KafkaDeadLetters, KafkaSourcesList, ListedKafkaSource } from "./api.ts"
 
 const name = namedArgument("name", "The name of the source, as in [kafka_sources.<name>]")
@@ -100,9 +101,14 @@ const retry = Command.make(
 
 const discard = Command.make(
   "discard",
-  { name },
-  (params) =>
-    askAndPrint((api) => api.kafkaSources.discard({ params }), ({ removed }) => [`dead letters deleted: ${removed}`])
+  { name, ...previewFlags },
+  Effect.fnUntraced(function* ({ name, ...flags }) {
+    const done = yield* previewAndChange(
+      flags,
+      ({ as_of, dry_run }) => ask((api) => api.kafkaSources.discard({ params: { name }, query: { as_of, dry_run } }))
+    )
+    if (done) yield* print(done, () => [`dead letters deleted: ${done.removed}`])
+  })
 )
   .pipe(Command.withDescription("Delete the dead letters of a source"))
 

@@ -9,6 +9,7 @@ export const kafka: Feature = {
   name: "kafka",
   settings,
   management,
+  costs: { isNeeded: ({ kafka_sources }) => kafka_sources.length > 0, load: () => import("./costs.ts") },
   uses: ["bridges", "messageRules"],
   records: [checkpointKind],
   alerts,

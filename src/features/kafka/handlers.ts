@@ -1,7 +1,8 @@
 // Shows the Kafka sources and their dead letters. It also tries these again or deletes them.
 import { Effect } from "effect"
 import { type Buffer, isUtf8 } from "node:buffer"
-import { commitChange, type Handlers, orNotFound } from "../../manage/server/Handlers.ts"
+import { deletionOf, latestOf } from "../../manage/preview/asOf.ts"
+import { changedNothing, commitChange, type Handlers, orNotFound } from "../../manage/server/Handlers.ts"
 import type { Parts } from "../../manage/server/NodeParts.ts"
 import type { Bytes, KafkaDeadLetters, KafkaSourcesApi, ListedKafkaSource } from "./api.ts"
 import { KafkaSourcesService } from "./source/KafkaSourcesService.ts"
@@ -10,7 +11,10 @@ import type { SourceStatus } from "./source/SourceStatus.ts"
 
 const maxListed = 100
 
-export const handlers: Handlers<typeof KafkaSourcesApi, Parts<"auditLog" | "extensions" | "journal" | "log">> = (
+export const handlers: Handlers<
+  typeof KafkaSourcesApi,
+  Parts<"auditLog" | "currentSettings" | "extensions" | "journal" | "log">
+> = (
   node
 ) => {
   const listed = () => (node.extensions.get(KafkaSourcesService)?.list() ?? []).map(rowOf)
@@ -33,8 +37,19 @@ export const handlers: Handlers<typeof KafkaSourcesApi, Parts<"auditLog" | "exte
       const source = yield* sourceOf(name)
       return yield* changed("tried again", name, yield* source.retry, source.letters.count)
     }),
-    discard: ({ params: { name } }) =>
-      Effect.flatMap(sourceOf(name), ({ letters }) => changed("deleted", name, letters.discard(), 0))
+    discard: Effect.fnUntraced(function* ({ params: { name }, query }) {
+      const { letters } = yield* sourceOf(name)
+      const all = letters.slice(0, Infinity)
+      const { isDryRun, mark: [until = Infinity], preview } = yield* deletionOf(node, query, latestOf(all))
+      const count = all.filter(({ at }) => at <= until).length
+      const counts = yield* isDryRun
+        ? Effect.as(changedNothing, { removed: 0, left: all.length })
+        : changed("deleted", name, letters.discard(until), letters.count)
+      return {
+        ...counts,
+        preview: preview({ effect: "deletes", of: "dead_letters", count, detail: `of Kafka source ${name}` })
+      }
+    })
   }
 }
 

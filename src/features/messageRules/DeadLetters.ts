@@ -59,22 +59,42 @@ export class DeadLetters {
   }
 
   /** Returns the number of older results that were dropped to make room. */
-  add({ name: rule, setAsideBytes, setAsideMessages }: RuleLimits, refused: RefusedResult): number {
+  add(limits: RuleLimits, refused: RefusedResult): number {
+    const { name: rule } = limits
     const { key, value } = recordOf(rule, refused)
     this.journal.putRecord(deadLetterKind, key, value)
     this.keep(rule, refused, value.length)
-    const before = this.count(rule)
+    const excess = this.excessOver(limits)
+    let left = excess
     for (const oldest of this.byRule.get(rule)?.keys() ?? []) {
-      if (this.count(rule) <= setAsideMessages && (this.bytesByRule.get(rule) ?? 0) <= setAsideBytes) break
+      if (left-- === 0) break
       this.remove(rule, oldest)
     }
-    return before - this.count(rule)
+    return excess
+  }
+
+  /** The number of results that these limits have no room for. */
+  excessOver({ name: rule, setAsideBytes, setAsideMessages }: RuleLimits): number {
+    let [count, bytes] = [this.count(rule), this.bytesByRule.get(rule) ?? 0]
+    for (const oldest of this.byRule.get(rule)?.values() ?? []) {
+      if (count <= setAsideMessages && bytes <= setAsideBytes) break
+      count--
+      bytes -= oldest.bytes
+    }
+    return this.count(rule) - count
   }
 
   private keep(rule: string, refused: RefusedResult, bytes: number): void {
     const results = getOrInsert(this.byRule, rule, () => new Map())
     increment(this.bytesByRule, rule, bytes - (results.get(refused.result.id)?.bytes ?? 0))
     results.set(refused.result.id, { ...refused, bytes })
+  }
+
+  /** Removes the results that were refused until this time. Returns their number. */
+  discard(rule: string, until = Infinity): number {
+    const refused = this.of(rule).filter(({ at }) => at <= until)
+    for (const { result } of refused) this.remove(rule, result.id)
+    return refused.length
   }
 
   remove(rule: string, id: string): void {

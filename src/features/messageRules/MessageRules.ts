@@ -521,13 +521,12 @@ export class MessageRules {
     return refused.length
   }
 
-  discard(name: string): number | undefined {
+  discard(name: string, until?: number): number | undefined {
     const active = this.active.get(name)
     if (active === undefined) return undefined
-    const refused = this.deadLetters.of(name)
-    for (const { result } of refused) this.deadLetters.remove(name, result.id)
-    active.rule.tally.discarded += refused.length
-    return refused.length
+    const count = this.deadLetters.discard(name, until)
+    active.rule.tally.discarded += count
+    return count
   }
 
   // --- status ------------------------------------------------------------------------------------------------------

@@ -6,7 +6,9 @@ import { forStringify } from "../../base/platform/json/writeJson.ts"
 import { sumOf } from "../../base/std/collections.ts"
 import { type All, joinByName, merged, missing, sumByName } from "../../manage/combining.ts"
 import { declared, group } from "../../manage/endpoint.ts"
-import { NotFound } from "../../manage/errors.ts"
+import { Invalid, NotFound, Refused } from "../../manage/errors.ts"
+import { aboutDeletion, deletionQuery, preview } from "../../manage/preview/api.ts"
+import { jointPreview } from "../../manage/preview/Preview.ts"
 
 export const UnreadablePayload = Schema.Struct({
   at: Schema.Finite,
@@ -85,7 +87,7 @@ export const DeadLetterList = Schema.Struct({
   total: Schema.Int
 })
 
-export const DeadLetterCount = Schema.Struct({ results: Schema.Int })
+export const DeadLetterCount = Schema.Struct({ results: Schema.Int, preview })
 
 export type ListedMessageRule = typeof ListedMessageRule.Type
 export type MessageRulesList = typeof MessageRulesList.Type
@@ -179,11 +181,20 @@ export const MessageRulesApi = group("messageRules", {
       combining: merged("members", combinedCount, { addsMissing: false })
     })
   ),
-  HttpApiEndpoint.delete("discard", "/:name/set-aside", { ...name, success: DeadLetterCount, error: NotFound }).pipe(
+  HttpApiEndpoint.delete("discard", "/:name/set-aside", {
+    ...name,
+    query: deletionQuery,
+    success: DeadLetterCount,
+    error: [Invalid, NotFound, Refused]
+  }).pipe(
     declared({
       summary: "Delete the refused results of a rule",
-      description: "They are lost. Returns their number.",
-      combining: merged("members", combinedCount, { addsMissing: false })
+      description: `They are lost. Returns their number. ${aboutDeletion}`,
+      combining: merged<DeadLetterCount>(
+        "members",
+        (all, byNode) => ({ ...combinedCount(all), preview: jointPreview(byNode) }),
+        { addsMissing: false }
+      )
     })
   )
 ])

@@ -6,6 +6,7 @@ import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
 import { namedArgument } from "../../base/terminal/flags.ts"
 import { aligned, bytesText, plain, spanText, timeText } from "../../base/terminal/render.ts"
 import { ask, askAndPrint, inHelp, print, printsJson } from "../../manage/ctl/subcommand.ts"
+import { previewAndChange, previewFlags } from "../../manage/preview/ctl.ts"
 import type { DeadLetterList, ListedMessageRule, MessageRulesList } from "./api.ts"
 
 const name = namedArgument("name", "The name of the rule, as in [message_rules.<name>]")
@@ -121,9 +122,14 @@ const retry = Command.make(
 
 const discard = Command.make(
   "discard",
-  { name },
-  (params) =>
-    askAndPrint((api) => api.messageRules.discard({ params }), ({ results }) => [`results deleted: ${results}`])
+  { name, ...previewFlags },
+  Effect.fnUntraced(function* ({ name, ...flags }) {
+    const done = yield* previewAndChange(
+      flags,
+      ({ as_of, dry_run }) => ask((api) => api.messageRules.discard({ params: { name }, query: { as_of, dry_run } }))
+    )
+    if (done) yield* print(done, () => [`results deleted: ${done.results}`])
+  })
 ).pipe(
   Command.withDescription("Delete the refused results of a rule")
 )

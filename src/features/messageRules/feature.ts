@@ -12,6 +12,7 @@ export const messageRules: Feature = {
   name: "messageRules",
   settings,
   management,
+  costs: { isNeeded: ({ message_rules }) => message_rules.length > 0, load: () => import("./costs.ts") },
   uses: ["alerts", "bridges"],
   alerts,
   extensions: [{

@@ -2,7 +2,8 @@
 // deletes them.
 import { Effect, Struct } from "effect"
 import { forStringify, isOrdinary, writeJson } from "../../base/platform/json/writeJson.ts"
-import { type Handlers, logChange, maySeePayloads, orNotFound } from "../../manage/server/Handlers.ts"
+import { deletionOf, latestOf } from "../../manage/preview/asOf.ts"
+import { changedNothing, type Handlers, logChange, maySeePayloads, orNotFound } from "../../manage/server/Handlers.ts"
 import { nodeName, type Parts } from "../../manage/server/NodeParts.ts"
 import type { ListedMessageRule, MessageRulesApi } from "./api.ts"
 import { MessageRulesService } from "./MessageRulesService.ts"
@@ -46,7 +47,19 @@ export const handlers: Handlers<typeof MessageRulesApi, Needs> = (node) => {
     }),
     retry: ({ params: { name } }) =>
       changed(name, node.extensions.get(MessageRulesService)?.retry(name), "tried again"),
-    discard: ({ params: { name } }) => changed(name, node.extensions.get(MessageRulesService)?.discard(name), "deleted")
+    discard: Effect.fnUntraced(function* ({ params: { name }, query }) {
+      const rules = node.extensions.get(MessageRulesService)
+      const letters = yield* orNotFound(rules?.deadLettersOf(name), noRule(name))
+      const { isDryRun, mark: [until = Infinity], preview } = yield* deletionOf(node, query, latestOf(letters))
+      const count = letters.filter(({ at }) => at <= until).length
+      const { results } = yield* isDryRun
+        ? Effect.as(changedNothing, { results: 0 })
+        : changed(name, rules?.discard(name, until), "deleted")
+      return {
+        results,
+        preview: preview({ effect: "deletes", of: "dead_letters", count, detail: `of message rule ${name}` })
+      }
+    })
   }
 }
 

@@ -5,6 +5,7 @@ import { alone } from "../../manage/combining.ts"
 import { changeByName, declared, group } from "../../manage/endpoint.ts"
 import { Invalid, NotFound, Refused } from "../../manage/errors.ts"
 import { pageFields, pageQuery, paging } from "../../manage/pages.ts"
+import { aboutPreview, DryRun, preview, previewQuery } from "../../manage/preview/api.ts"
 
 export const ListedTenant = Schema.Struct({
   name: Schema.String,
@@ -84,12 +85,13 @@ export const TenantsApi = group("tenants", {
     params: changeByName.params,
     payload: Schema.Struct({ suspended: Schema.optional(Schema.Boolean), quotas: Schema.optional(QuotaChanges) })
       .annotate({ examples: [{ quotas: { connections: 100 } }] }),
-    success: ListedTenant,
+    query: previewQuery,
+    success: [Schema.Struct({ ...ListedTenant.fields, preview }), DryRun],
     error: [NotFound, Refused]
   }).pipe(declared({
     summary: "Suspend or resume a tenant, or change its quotas",
     description:
-      "A missing field or quota keeps its value. A quota of null gets its default, and 0 means no quota. A suspension disconnects and refuses the tenant's clients, and keeps its data.",
+      `A missing field or quota keeps its value. A quota of null gets its default, and 0 means no quota. A suspension disconnects and refuses the tenant's clients, and keeps its data. ${aboutPreview}`,
     combining: alone
   }))
 ])

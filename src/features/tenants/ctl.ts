@@ -6,7 +6,8 @@ import { printNotice } from "../../base/terminal/printNotice.ts"
 import { aligned, plain } from "../../base/terminal/render.ts"
 import { integer, size } from "../../config/settingCodecs.ts"
 import { ask, askAndPrint, askForPage, inHelp, print, wrongUsage } from "../../manage/ctl/subcommand.ts"
-import { confirmRemoval, removalFlags } from "../../manage/removal/ctlConfirm.ts"
+import { costLines, previewAndChange, previewFlags } from "../../manage/preview/ctl.ts"
+import { confirmRemoval } from "../../manage/removal/ctlConfirm.ts"
 import type { ListedTenant, ShownTenant } from "./api.ts"
 import { isTenantQuota, quotaUnits, unknownQuota } from "./quotaUnits.ts"
 
@@ -98,22 +99,30 @@ const add = Command.make("add", { name, quota }, ({ name, quota }) =>
     Command.withExamples([{ command: "emqttd ctl tenants add acme --quota connections=100" }])
   )
 
-const set = Command.make("set", { name, quota }, ({ name, quota }) =>
-  Effect.gen(function* () {
-    if (quota.length === 0) return yield* wrongUsage("give --quota NAME=VALUE")
-    const payload = { quotas: yield* readQuotas(quota) }
-    yield* askAndPrint((api) => api.tenants.change({ params: { name }, payload }), tenantLines)
-  })).pipe(
-    Command.withDescription("Change the quotas of a tenant"),
-    Command.withExamples([{
-      command: "emqttd ctl tenants set acme --quota queued_bytes=64MiB --quota sessions=default"
-    }])
-  )
+const set = Command.make(
+  "set",
+  { name, quota, ...previewFlags },
+  ({ name, quota, ...flags }) =>
+    Effect.gen(function* () {
+      if (quota.length === 0) return yield* wrongUsage("give --quota NAME=VALUE")
+      const payload = { quotas: yield* readQuotas(quota) }
+      const changed = yield* previewAndChange(flags, ({ confirm, dry_run }) =>
+        ask((api) =>
+          api.tenants.change({ params: { name }, payload, query: { confirm, dry_run } })
+        ))
+      if (changed) yield* print(changed, () => [...tenantLines(changed), ...costLines(changed)])
+    })
+).pipe(
+  Command.withDescription("Change the quotas of a tenant"),
+  Command.withExamples([{
+    command: "emqttd ctl tenants set acme --quota queued_bytes=64MiB --quota sessions=default"
+  }])
+)
 
 const setSuspended = (suspended: boolean) => (params: { readonly name: string }) =>
   askAndPrint(
-    (api) => api.tenants.change({ params, payload: { suspended } }),
-    ({ name }) => [`${suspended ? "suspended" : "resumed"}: ${plain(name)}`]
+    (api) => api.tenants.change({ params, payload: { suspended }, query: {} }),
+    (changed) => [`${suspended ? "suspended" : "resumed"}: ${plain(params.name)}`, ...costLines(changed)]
   )
 
 const suspend = Command.make("suspend", { name }, setSuspended(true)).pipe(
@@ -124,7 +133,7 @@ const resume = Command.make("resume", { name }, setSuspended(false)).pipe(
   Command.withDescription("Let the clients of a suspended tenant in again")
 )
 
-const remove = Command.make("remove", { name, ...removalFlags }, ({ name, ...flags }) =>
+const remove = Command.make("remove", { name, ...previewFlags }, ({ name, ...flags }) =>
   confirmRemoval(
     flags,
     (api) => api.removal.previewTenant({ params: { name } }),

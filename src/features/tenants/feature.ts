@@ -11,6 +11,7 @@ export const tenants: Feature = {
   name: "tenants",
   settings,
   management,
+  costs: { isNeeded: () => true, load: () => import("./costs.ts") },
   records: [usageGapKind],
   extensions: [{
     noun: "usage",

@@ -1,10 +1,11 @@
 // Lists, adds, changes and suspends tenants.
 import { Effect } from "effect"
 import { missingGrantText } from "../../access/tenants/listSources.ts"
-import type { Tenant, TenantQuotas } from "../../access/tenants/Tenant.ts"
+import { keyOfTenant, type Tenant, type TenantQuotas } from "../../access/tenants/Tenant.ts"
 import { quotaNames } from "../../config/sections/quotas.ts"
 import { tenantMountpoint, tenantNameError } from "../../config/tenantNames.ts"
 import { noTenant, refuse, Refused } from "../../manage/errors.ts"
+import { previewChange, type PreviewingNode, unlessDryRun } from "../../manage/preview/previewChange.ts"
 import { commitChange, type Handlers, orNotFound, requireWritable } from "../../manage/server/Handlers.ts"
 import type { Parts } from "../../manage/server/NodeParts.ts"
 import { atMost, pageResponse } from "../../manage/server/pageResponse.ts"
@@ -29,7 +30,7 @@ type Needs = Parts<
   | "scheduler"
 >
 
-export const handlers: Handlers<typeof TenantsApi, Needs> = (node) => ({
+export const handlers: Handlers<typeof TenantsApi, Needs & PreviewingNode> = (node) => ({
   list: ({ query }) => {
     const { tenants } = node.builtIn
     return pageResponse(node, "tenants", query, () => ({
@@ -43,7 +44,14 @@ export const handlers: Handlers<typeof TenantsApi, Needs> = (node) => ({
   access: () => Effect.sync(() => ({ sources: listAccess(node) })),
   show: ({ params: { name } }) =>
     Effect.map(findTenant(node, name), (tenant) => ({ ...asListed(tenant), default_quotas: defaultQuotas(node) })),
-  change: ({ params: { name }, payload: { quotas = {}, suspended } }) => changeTenant(node, name, quotas, suspended)
+  change: Effect.fnUntraced(function* ({ params: { name }, payload: { quotas = {}, suspended }, query }) {
+    const before = yield* findTenant(node, name)
+    const { history_bytes: historyBytes = 0 } = yield* changedQuotas(before.quotas, quotas)
+    const tenant = { key: keyOfTenant(before), isSuspended: suspended === true, historyBytes }
+    const preview = yield* previewChange(node, { scope: tenant.key, tenant })
+    const changed = yield* unlessDryRun(query, preview, changeTenant(node, name, quotas, suspended))
+    return changed === undefined ? { dry_run: true as const, preview } : { ...changed, preview }
+  })
 })
 
 const findTenant = ({ builtIn }: Parts<"builtIn">, name: string) =>

@@ -2,8 +2,9 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { alone, everyone } from "../combining.ts"
-import { changeOfOne, declared, group } from "../endpoint.ts"
+import { declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
+import { aboutPreview, DryRun, preview, previewedChange, previewQuery } from "../preview/api.ts"
 import { dryRunWait } from "../timeLimits.ts"
 
 /** A rule with the same keys as `[[rules]]` in a rule file. */
@@ -22,7 +23,7 @@ export const NewRule = Schema.Struct({
   before: Schema.optional(Schema.Int)
 })
 /** `asked` is false if authorization.sources has no "built_in". Then the rule has no effect. */
-export const RuleAdded = Schema.Struct({ number: Schema.Int, asked: Schema.Boolean })
+export const RuleAdded = Schema.Struct({ number: Schema.Int, asked: Schema.Boolean, preview })
 
 export const RuleChange = Schema.Struct({
   /** The new content. Null deletes the rule. */
@@ -33,7 +34,7 @@ export const RuleChange = Schema.Struct({
   expected: Schema.optional(RuleTable)
 })
 /** `was_before` is the rule that followed it until now, or null if it was the last one. */
-export const RuleChanged = Schema.Struct({ number: Schema.Int, was_before: Schema.NullOr(Schema.Int) })
+export const RuleChanged = Schema.Struct({ number: Schema.Int, was_before: Schema.NullOr(Schema.Int), preview })
 
 export const AccessQuestion = Schema.Struct({
   action: Schema.Literals(["publish", "subscribe"]),
@@ -92,21 +93,27 @@ export const RulesApi = group("rules", {
       combining: alone
     })
   ),
-  HttpApiEndpoint.post("add", "/", { payload: NewRule, success: RuleAdded, error: Refused }).pipe(declared({
+  HttpApiEndpoint.post("add", "/", {
+    query: previewQuery,
+    payload: NewRule,
+    success: [RuleAdded, DryRun],
+    error: Refused
+  }).pipe(declared({
     summary: "Add an access rule",
     description:
-      "rule has the same keys as [[rules]] in a rule file. before is the number of the rule that follows; without it, the rule is the last one.",
+      `rule has the same keys as [[rules]] in a rule file. before is the number of the rule that follows; without it, the rule is the last one. ${aboutPreview}`,
     combining: alone
   })),
   HttpApiEndpoint.patch("change", "/:number", {
     params: { number: Schema.FiniteFromString },
     payload: RuleChange,
-    success: RuleChanged,
+    query: previewQuery,
+    success: [RuleChanged, DryRun],
     error: [NotFound, Refused]
   }).pipe(declared({
     summary: "Edit or move an access rule",
     description:
-      "Makes the change in one step. rule replaces the content and gives the rule a new number; null deletes the rule. before is the number of the rule that shall follow; null is the end. If expected differs from the present content, nothing changes.",
+      `Makes the change in one step. rule replaces the content and gives the rule a new number; null deletes the rule. before is the number of the rule that shall follow; null is the end. If expected differs from the present content, nothing changes. ${aboutPreview}`,
     combining: alone
   })),
   HttpApiEndpoint.post("reload", "/reload", { error: Refused }).pipe(declared({
@@ -114,11 +121,12 @@ export const RulesApi = group("rules", {
     description: "If a file is invalid, the former rules stay in force.",
     combining: everyone("workers")
   })),
-  HttpApiEndpoint.delete("remove", "/:number", { params: { number: Schema.FiniteFromString }, ...changeOfOne }).pipe(
-    declared({
-      summary: "Delete an access rule",
-      description: "The other rules keep their numbers.",
-      combining: alone
-    })
-  )
+  HttpApiEndpoint.delete("remove", "/:number", { params: { number: Schema.FiniteFromString }, ...previewedChange })
+    .pipe(
+      declared({
+        summary: "Delete an access rule",
+        description: `The other rules keep their numbers. ${aboutPreview}`,
+        combining: alone
+      })
+    )
 ])

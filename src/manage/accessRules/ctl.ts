@@ -10,7 +10,15 @@ import { choiceFlag, numberFlag, requiredFlag, switchFlag, textFlag } from "../.
 import { aligned, plain } from "../../base/terminal/render.ts"
 import { enableCommand, enableFlag, offerActivation } from "../activation/ctl.ts"
 import { ask, askAndPrint, inHelp, print, wrongUsage } from "../ctl/subcommand.ts"
-import type { KeptRule } from "./api.ts"
+import {
+  costLines,
+  previewAndChange,
+  type PreviewFlags,
+  previewFlags,
+  previewIn,
+  withResponse
+} from "../preview/ctl.ts"
+import type { KeptRule, RuleChange } from "./api.ts"
 
 type Json = KeptRule["rule"][string]
 
@@ -104,8 +112,9 @@ const add = Command.make("add", {
   ),
   claim: claimFlag("Apply the rule only to tokens with this claim. Repeat it for further claims, or for other values"),
   before: numberFlag("before", "NUMBER", "Insert the rule before the rule with this number (default: at the end)"),
-  enable: enableFlag
-}, ({ before, binding, claim, enable, everyTopic, ...fields }) =>
+  enable: enableFlag,
+  ...previewFlags
+}, ({ before, binding, claim, enable, everyTopic, isConfirmed, isDryRun, ...fields }) =>
   Effect.gen(function* () {
     // `deny publish` with a forgotten topic would stop all publishers at once. So a rule for all topics needs an
     // explicit flag.
@@ -122,11 +131,15 @@ const add = Command.make("add", {
       Predicate.isNotUndefined
     )
     const former = yield* listed
-    const added = yield* ask((api) => api.rules.add({ payload: { rule, before } }))
+    const added = yield* previewAndChange({ isConfirmed, isDryRun }, ({ confirm, dry_run }) =>
+      ask((api) => api.rules.add({ payload: { rule, before }, query: { confirm, dry_run } })))
+    if (added === undefined) {
+      return
+    }
     const hint = added.asked || enable || hasPerson()
       ? ""
       : `. It has no effect yet: add { type = "built_in" } to authorization.sources`
-    yield* print(added, () => [`added: rule ${added.number}${hint}`])
+    yield* print(added, () => [`added: rule ${added.number}${hint}`, ...costLines(added)])
     yield* warnOfCovered(former)
     yield* offerActivation("rules", enable)
   })).pipe(
@@ -141,6 +154,13 @@ const add = Command.make("add", {
     ])
   )
 
+const changeRule = (flags: PreviewFlags, number: number, payload: RuleChange) =>
+  previewAndChange(
+    flags,
+    ({ confirm, dry_run }) =>
+      ask((api) => api.rules.change({ params: { number }, payload, query: { confirm, dry_run } }))
+  )
+
 const edit = Command.make("edit", {
   number: numberArgument,
   topics: Argument.String("topic").pipe(Argument.withDescription("The new topic filters"), Argument.variadic()),
@@ -152,8 +172,9 @@ const edit = Command.make("edit", {
   address: textFlag("address", "NETWORK", `Apply the rule only to this address or network; "" removes the condition`),
   listener: textFlag("listener", "NAME", `Apply the rule only to this listener; "" removes the condition`),
   tenant: textFlag("tenant", "TENANT", `Apply the rule only to this tenant; "" removes the condition`),
-  claim: claimFlag(`Apply the rule only to tokens with these claims, in place of its former ones; "" removes them`)
-}, ({ claim, everyTopic, number, topics, ...fields }) =>
+  claim: claimFlag(`Apply the rule only to tokens with these claims, in place of its former ones; "" removes them`),
+  ...previewFlags
+}, ({ claim, everyTopic, isConfirmed, isDryRun, number, topics, ...fields }) =>
   Effect.gen(function* () {
     if (everyTopic && topics.length > 0) return yield* wrongUsage("--every-topic takes no topic filter.")
     const newTopics = everyTopic ? "" : topics.length > 0 ? topics : undefined
@@ -163,10 +184,12 @@ const edit = Command.make("edit", {
     const former = yield* listed
     const expected = former.find((one) => one.number === number)?.rule ?? {}
     const rule = Record.filter<string, Json>({ ...expected, ...given }, (value) => value !== "")
-    const changed = yield* ask((api) => api.rules.change({ params: { number }, payload: { rule, expected } }))
+    const changed = yield* changeRule({ isConfirmed, isDryRun }, number, { rule, expected })
+    if (changed === undefined) return
     yield* print(changed, () => [
       `was: rule ${number}: ${plain(describeRule(expected))}`,
-      `now: rule ${changed.number}: ${plain(describeRule(rule))}`
+      `now: rule ${changed.number}: ${plain(describeRule(rule))}`,
+      ...costLines(changed)
     ])
     yield* warnOfCovered(former)
   })).pipe(
@@ -178,25 +201,37 @@ const edit = Command.make("edit", {
 const move = Command.make("move", {
   number: numberArgument,
   before: numberFlag("before", "NUMBER", "Move the rule before the rule with this number"),
-  last: switchFlag("last", "Move the rule to the end")
-}, ({ before, last, number }) =>
+  last: switchFlag("last", "Move the rule to the end"),
+  ...previewFlags
+}, ({ before, last, number, ...flags }) =>
   Effect.gen(function* () {
     if (last === (before !== undefined)) return yield* wrongUsage("give either --before NUMBER or --last.")
     const former = yield* listed
-    const moved = yield* ask((api) => api.rules.change({ params: { number }, payload: { before: before ?? null } }))
+    const moved = yield* changeRule(flags, number, { before: before ?? null })
+    if (moved === undefined) return
     const back = moved.was_before === null ? "--last" : `--before ${moved.was_before}`
-    yield* print(moved, () => [`moved: rule ${moved.number}. To undo: emqttd ctl acl move ${moved.number} ${back}`])
+    yield* print(
+      moved,
+      () => [`moved: rule ${moved.number}. To undo: emqttd ctl acl move ${moved.number} ${back}`, ...costLines(moved)]
+    )
     yield* warnOfCovered(former)
   })).pipe(
     Command.withDescription("Move a rule to another position in one step"),
     Command.withExamples([{ command: "emqttd ctl acl move 7 --before 2" }])
   )
 
-const remove = Command.make("remove", { number: numberArgument }, ({ number }) =>
-  Effect.gen(function* () {
-    yield* ask((api) => api.rules.remove({ params: { number } }))
-    yield* print({ removed: number }, () => [`removed: rule ${number}`])
-  })).pipe(Command.withDescription("Remove a rule"))
+const remove = Command.make(
+  "remove",
+  { number: numberArgument, ...previewFlags },
+  ({ number, ...flags }) =>
+    Effect.gen(function* () {
+      const done = yield* previewAndChange(flags, ({ confirm, dry_run }) =>
+        ask((api) =>
+          previewIn(api.rules.remove({ params: { number }, query: { confirm, dry_run }, ...withResponse }))
+        ))
+      if (done) yield* print({ removed: number, ...done }, () => [`removed: rule ${number}`, ...costLines(done)])
+    })
+).pipe(Command.withDescription("Remove a rule"))
 
 const reload = Command.make("reload", {}, () =>
   Effect.gen(function* () {

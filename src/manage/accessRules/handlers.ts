@@ -3,7 +3,7 @@ import { Effect, Predicate } from "effect"
 import { isIP } from "node:net"
 import { isDeepStrictEqual } from "node:util"
 import { findCovered } from "../../access/rules/findCovered.ts"
-import { builtIn } from "../../access/rules/RuleDatabase.ts"
+import { builtIn, type RuleEdits } from "../../access/rules/RuleDatabase.ts"
 import { inTimeSlices } from "../../base/otp/inSlices.ts"
 import { JsonError, readRoundedJson } from "../../base/platform/json/readJson.ts"
 import { InputError } from "../../base/std/InputError.ts"
@@ -11,6 +11,7 @@ import type { LogFields } from "../../metrics/EventLog.ts"
 import type { QoS } from "../../mqtt/Packet.ts"
 import { parseSharedFilter, validateTopicFilter, validateTopicName } from "../../mqtt/Topic.ts"
 import { asRefused, Invalid, refuse, Refused } from "../errors.ts"
+import { previewChange, previewed, type PreviewingNode, unlessDryRun } from "../preview/previewChange.ts"
 import {
   auditChange,
   awaitDisk,
@@ -41,30 +42,47 @@ type Needs = Parts<
 
 const rulesPerPage = 100
 
-export const handlers: Handlers<typeof RulesApi, Needs> = (node) => ({
+export const handlers: Handlers<typeof RulesApi, Needs & PreviewingNode> = (node) => ({
   list: () => Effect.map(flaggedRules(node, 0, Infinity), ({ rules }) => rules),
   page: ({ query: { skip = 0 } }) => flaggedRules(node, Math.max(0, Math.floor(skip)), rulesPerPage),
-  change: ({ params, payload }) => changeRule(node, params.number, payload),
+  change: Effect.fnUntraced(function* ({ params: { number }, payload, query }) {
+    const former = yield* findRule(node, number)
+    const { before = number, rule: table = former } = payload
+    const added = table === null ? [] : [{ table, before: before ?? undefined }]
+    const preview = yield* previewRules(node, { added, changed: [{ number, table: null }] })
+    const changed = yield* unlessDryRun(query, preview, changeRule(node, number, payload))
+    return changed === undefined ? { dry_run: true as const, preview } : { ...changed, preview }
+  }),
   test: ({ query }) => testAccess(node, query),
-  add: Effect.fnUntraced(function* ({ payload: { before, rule } }) {
-    yield* requireWritable(node)
+  add: Effect.fnUntraced(function* ({ payload: { before, rule }, query }) {
+    const preview = yield* previewRules(node, { added: [{ table: rule, before }] })
+    if (!(yield* unlessDryRun(query, preview, Effect.as(requireWritable(node), true)))) {
+      return { dry_run: true as const, preview }
+    }
     const added = node.builtIn.rules.add(rule, before)
     if (added instanceof InputError) return yield* refuse(added.reason)
     const asked = asksBuiltInRules(node)
     yield* logRule(node, "added", added.number)
     yield* awaitDisk(node, added.batch)
-    return { number: added.number, asked }
+    return { number: added.number, asked, preview }
   }),
   reload: Effect.fnUntraced(function* () {
     yield* logChange(node, "reload of the access rules requested")
     yield* Effect.mapError(node.reloadRules(), asRefused)
   }),
-  remove: Effect.fnUntraced(function* ({ params: { number } }) {
-    yield* requireWritable(node)
-    const { batch } = yield* orNotFound(node.builtIn.rules.remove(number), `there is no rule ${number}`)
-    yield* logRule(node, "removed", number)
-    yield* awaitDisk(node, batch)
+  remove: Effect.fnUntraced(function* ({ params: { number }, query }) {
+    yield* findRule(node, number)
+    const preview = yield* previewRules(node, { changed: [{ number, table: null }] })
+    return yield* previewed(query, preview, changeRule(node, number, { rule: null }))
   })
+})
+
+const findRule = ({ builtIn }: Parts<"builtIn">, number: number) =>
+  orNotFound(builtIn.rules.list.find((one) => one.number === number)?.table, `there is no rule ${number}`)
+
+const previewRules = Effect.fnUntraced(function* (node: PreviewingNode, rules: RuleEdits) {
+  const error = node.builtIn.rules.errorOf(rules)
+  return error === undefined ? yield* previewChange(node, { rules }) : yield* refuse(error.reason)
 })
 
 /** The audit log also gets the text, because it outlasts the rule. */

@@ -7,6 +7,7 @@ import { alone } from "../combining.ts"
 import { changeByName, declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { pageFields, pageQuery, paging, tenantOfRow, tenantQuery } from "../pages.ts"
+import { aboutPreview, previewedChange, previewQuery } from "../preview/api.ts"
 
 const ListedAccount = Schema.Struct({
   name: Schema.String,
@@ -70,12 +71,13 @@ export const AccountsApi = group("accounts", {
     roles: ["administrator", "viewer"]
   })),
   HttpApiEndpoint.delete("remove", "/:name", {
-    ...changeByName,
-    query: { keys: Schema.optional(Schema.Literals(["keep", "delete"])) }
+    params: changeByName.params,
+    ...previewedChange,
+    query: { keys: Schema.optional(Schema.Literals(["keep", "delete"])), ...previewQuery }
   }).pipe(declared({
     summary: "Delete an account",
     description:
-      "All logins of the account end. keys=delete also deletes the API keys that it has made, and the keys that those have made.",
+      `All logins of the account end. keys=delete also deletes the API keys that it has made, and the keys that those have made. ${aboutPreview}`,
     forTenants: "Only the tenant's accounts.",
     combining: alone
   }))

@@ -3,11 +3,12 @@ import { Console, Effect } from "effect"
 import { Command, Flag } from "effect/cli"
 import { accountRoles } from "../../access/accounts/accountRoles.ts"
 import { counted } from "../../base/std/text.ts"
-import { askLine, hasPerson } from "../../base/terminal/askLine.ts"
+import { askLine } from "../../base/terminal/askLine.ts"
 import { choiceFlag, listFlags, namedArgument, onlyTenant, tenantFlag } from "../../base/terminal/flags.ts"
 import { plain, timeText } from "../../base/terminal/render.ts"
 import { parseName } from "../../config/tenantNames.ts"
-import { ask, askForPage, askSecret, inHelp, print, printsJson } from "../ctl/subcommand.ts"
+import { ask, askForPage, askSecret, inHelp, print } from "../ctl/subcommand.ts"
+import { asksPerson, costLines, previewAndChange, previewFlags, previewIn, withResponse } from "../preview/ctl.ts"
 
 const name = namedArgument("name", "The name of the account, such as ann or acme/ann")
 const passwordSource = "The command asks for the password, or reads the first line of standard input"
@@ -75,16 +76,21 @@ const remove = Command.make("delete", {
     "keys",
     ["keep", "delete"],
     "Keep or delete the API keys that it has made (default: ask at a terminal, or keep)"
-  )
-}, ({ keys, name }) =>
+  ),
+  ...previewFlags
+}, ({ keys, name, ...flags }) =>
   Effect.gen(function* () {
     const made = keys === "keep" ? undefined : yield* keysOf(name)
-    const asks = made !== undefined && keys === undefined && hasPerson() && !(yield* printsJson)
+    const asks = made !== undefined && keys === undefined && (yield* asksPerson(flags))
     const deletes = asks ? /^y/i.test((yield* askLine(`Also delete ${made.text}? [y/N] `)) ?? "") : keys === "delete"
-    yield* ask((api) => api.accounts.remove({ params: { name }, query: deletes ? { keys: "delete" } : {} }))
+    const done = yield* previewAndChange(flags, ({ confirm, dry_run }) => {
+      const query = { keys: deletes ? "delete" as const : undefined, confirm, dry_run }
+      return ask((api) => previewIn(api.accounts.remove({ params: { name }, query, ...withResponse })))
+    })
+    if (done === undefined) return
     yield* print(
-      { deleted: name },
-      () => [`deleted: ${plain(name)}`, ...deletes && made ? [`deleted: ${made.text}`] : []]
+      { deleted: name, ...done },
+      () => [`deleted: ${plain(name)}`, ...deletes && made ? [`deleted: ${made.text}`] : [], ...costLines(done)]
     )
     if (made === undefined || deletes) return
     yield* Console.error(`emqttd: kept ${made.text}. To delete: emqttd ctl keys delete-created-by "${made.creator}"`)

@@ -12,6 +12,9 @@ import { callerIsTold } from "../../metrics/generalAlerts.ts"
 import { awaitReplicas } from "../cluster/awaitReplicas.ts"
 import { asRefused, refuse, Refused } from "../errors.ts"
 import { removeKeysOf } from "../keys/creators.ts"
+import { lockOutsOfAccount } from "../preview/lockOuts.ts"
+import { previewOf } from "../preview/Preview.ts"
+import { previewed } from "../preview/previewChange.ts"
 import { CurrentPrincipal } from "../Principal.ts"
 import { ownScope, scopeOf, tenantField } from "../Scope.ts"
 import {
@@ -130,11 +133,21 @@ export const handlers: Handlers<typeof AccountsApi, Needs> = (node) => {
       yield* Effect.promise(() => awaitReplicas(node.clusteredNode))
     }),
     remove: Effect.fnUntraced(function* ({ params, query }) {
-      yield* requireWritable(node)
-      const { name } = yield* find(params.name)
-      yield* orNotFound(accounts.remove(name), noAccount(name))
-      if (query.keys === "delete") yield* removeKeysOf(node, yield* ownScope, principalNameOf({ by: "account", name }))
-      yield* commit("account removed", { account: name })
+      const account = yield* find(params.name)
+      const { name } = account
+      const preview = previewOf([], { lock_outs: lockOutsOfAccount(node, yield* CurrentPrincipal, account) })
+      return yield* previewed(
+        query,
+        preview,
+        Effect.gen(function* () {
+          yield* requireWritable(node)
+          yield* orNotFound(accounts.remove(name), noAccount(name))
+          if (query.keys === "delete") {
+            yield* removeKeysOf(node, yield* ownScope, principalNameOf({ by: "account", name }))
+          }
+          yield* commit("account removed", { account: name })
+        })
+      )
     })
   }
 }

@@ -2,8 +2,6 @@
 // Settings change only after a "yes" in a terminal, or with a flag that says so.
 import { Console, Effect, Option } from "effect"
 import { Command } from "effect/cli"
-import { sumOf } from "../../base/std/collections.ts"
-import { counted } from "../../base/std/text.ts"
 import { askLine, hasPerson } from "../../base/terminal/askLine.ts"
 import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
 import { switchFlag } from "../../base/terminal/flags.ts"
@@ -11,6 +9,7 @@ import { printNotice } from "../../base/terminal/printNotice.ts"
 import { plain } from "../../base/terminal/render.ts"
 import { ask, print, printsJson } from "../ctl/subcommand.ts"
 import { tenantEndpoints } from "../ctl/tenantEndpoints.ts"
+import { costLines } from "../preview/ctl.ts"
 import type { Activation, Subject } from "./api.ts"
 
 const words = {
@@ -39,12 +38,11 @@ const obstacleLines = ({ obstacle, toml }: Activation) =>
 const canAsk = Effect.map(printsJson, (isJson) => !isJson && hasPerson())
 
 const confirm = Effect.fnUntraced(function* (subject: Subject, activation: Activation) {
-  const { nodes } = yield* ask((api) => api.config.change({ payload: { ...activation.change, dry_run: true } }))
-  const clients = sumOf(nodes, ({ disconnects }) => disconnects)
+  const dryRun = yield* ask((api) => api.config.change({ payload: { ...activation.change, dry_run: true } }))
   const answer = yield* askLine([
     "This changes who may do what:",
     ...consequenceLines(activation),
-    ...clients === 0 ? [] : [`  This disconnects ${counted(clients, "client")} now.`],
+    ...costLines(dryRun).map((line) => `  ${line}`),
     `${words[subject].question} [y/N] `
   ].join("\n"))
   return /^y(es)?$/i.test(answer ?? "")
@@ -53,10 +51,11 @@ const confirm = Effect.fnUntraced(function* (subject: Subject, activation: Activ
 /** Returns the new revision. */
 const activate = Effect.fnUntraced(function* (activation: Activation) {
   if (activation.obstacle !== undefined) return yield* exitWith(ExitCode.Refused, obstacleLines(activation))
-  const { nodes, revision } = yield* ask((api) => api.config.change({ payload: activation.change }))
+  const { nodes, preview, revision } = yield* ask((api) => api.config.change({ payload: activation.change }))
   const faults = nodes.flatMap(({ faults, node }) => faults.map((error) => plain(`emqttd: ${node}: ${error}`)))
   if (nodes.some(({ state }) => state === "failed")) return yield* exitWith(ExitCode.Refused, faults)
   for (const error of faults) yield* Console.error(error)
+  for (const line of costLines({ preview })) printNotice(line)
   return revision
 })
 

@@ -5,6 +5,7 @@ import { alone } from "../combining.ts"
 import { changeOfOne, declared, group } from "../endpoint.ts"
 import { Invalid, Refused } from "../errors.ts"
 import { pageFields, pageQuery, paging, tenantQuery } from "../pages.ts"
+import { aboutPreview, DryRun, preview, previewQuery } from "../preview/api.ts"
 
 export const Ban = Schema.Struct({
   kind: Schema.Literals(["client_id", "user_name", "address"]),
@@ -52,10 +53,15 @@ export const BansApi = group("bans", {
       `The oldest ban comes first by default. The name of a ban is its value. tenant selects the bans of its client ids and users. ${paging}`,
     combining: alone
   })),
-  HttpApiEndpoint.post("add", "/", { payload: NewBan, success: Ban, error: Refused }).pipe(declared({
+  HttpApiEndpoint.post("add", "/", {
+    query: previewQuery,
+    payload: NewBan,
+    success: [Schema.Struct({ ...Ban.fields, preview }), DryRun],
+    error: Refused
+  }).pipe(declared({
     summary: "Ban a client id, a user or an address",
     description:
-      "Disconnects the clients that the ban concerns. A ban of the same value is replaced. milliseconds is null for a ban without end.",
+      `Disconnects the clients that the ban concerns. A ban of the same value is replaced. milliseconds is null for a ban without end. ${aboutPreview}`,
     combining: alone
   })),
   HttpApiEndpoint.delete("remove", "/", {

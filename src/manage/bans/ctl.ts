@@ -4,6 +4,7 @@ import { Argument, Command, Flag } from "effect/cli"
 import { listFlags, namedArgument, readLifetime, sortFlag, textFlag } from "../../base/terminal/flags.ts"
 import { plain } from "../../base/terminal/render.ts"
 import { ask, askForPage, inHelp, print } from "../ctl/subcommand.ts"
+import { costLines, previewAndChange, previewFlags } from "../preview/ctl.ts"
 import type { Ban } from "./api.ts"
 
 /** The command line has shorter words for the kinds of bans than the API. */
@@ -48,8 +49,9 @@ const add = Command.make("add", {
     Flag.withMetavar("TEXT"),
     Flag.withDescription("Note the reason. `bans list` shows it; clients do not get it."),
     Flag.withDefault("")
-  )
-}, ({ lifetime, reason, tenant, value, word }) =>
+  ),
+  ...previewFlags
+}, ({ lifetime, reason, tenant, value, word, ...flags }) =>
   Effect.gen(function* () {
     const payload = {
       kind: kindOf[word],
@@ -58,8 +60,11 @@ const add = Command.make("add", {
       reason,
       milliseconds: yield* readLifetime(lifetime, durations)
     }
-    const ban = yield* ask((api) => api.bans.add({ payload }))
-    yield* print(ban, () => [`banned: ${word} ${valueText(ban)}, ${untilText(ban)}`])
+    const ban = yield* previewAndChange(flags, ({ confirm, dry_run }) =>
+      ask((api) => api.bans.add({ payload, query: { confirm, dry_run } })))
+    if (ban) {
+      yield* print(ban, () => [`banned: ${word} ${valueText(ban)}, ${untilText(ban)}`, ...costLines(ban)])
+    }
   })).pipe(
     Command.withDescription(
       "Ban clients. The broker disconnects them (see bans.drop_connected) and refuses their next CONNECT with 0x8A."

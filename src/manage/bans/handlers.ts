@@ -4,7 +4,9 @@ import { type Ban, banKey, bannedId, banValue, shownBan } from "../../access/ban
 import { latestTime } from "../../access/latestTime.ts"
 import { parseName, qualifiedUserName } from "../../config/tenantNames.ts"
 import { noTenant, refuse } from "../errors.ts"
-import { Author } from "../Principal.ts"
+import { lockOutsOfBan } from "../preview/lockOuts.ts"
+import { previewChange, type PreviewingNode, unlessDryRun } from "../preview/previewChange.ts"
+import { Author, CurrentPrincipal } from "../Principal.ts"
 import { auditChange, awaitDisk, changedOrNotFound, type Handlers, requireWritable } from "../server/Handlers.ts"
 import type { Parts } from "../server/NodeParts.ts"
 import { atMost, pageResponse } from "../server/pageResponse.ts"
@@ -14,7 +16,7 @@ type Needs = Parts<
   "auditLog" | "bans" | "builtIn" | "catchUp" | "clusteredNode" | "currentSettings" | "journal" | "scheduler"
 >
 
-export const handlers: Handlers<typeof BansApi, Needs> = (node) => ({
+export const handlers: Handlers<typeof BansApi, Needs & PreviewingNode> = (node) => ({
   list: ({ query }) => {
     const { list } = node.bans
     return pageResponse(node, "bans", query, () => ({
@@ -26,7 +28,13 @@ export const handlers: Handlers<typeof BansApi, Needs> = (node) => ({
       rowOf: asListed
     }))
   },
-  add: ({ payload }) => addBan(node, payload),
+  add: Effect.fnUntraced(function* ({ payload, query }) {
+    const ban = yield* banOf(node, payload)
+    const lockOuts = lockOutsOfBan(yield* CurrentPrincipal, ban)
+    const preview = yield* previewChange(node, { ban: { kind: ban.kind, value: ban.value } }, lockOuts)
+    const added = yield* unlessDryRun(query, preview, addBan(node, payload))
+    return added === undefined ? { dry_run: true as const, preview } : { ...added, preview }
+  }),
   remove: ({ query: { kind, tenant, value } }) =>
     changedOrNotFound(removeBan(node, kind, value, tenant), `no ban of ${kind} ${value}`)
 })
@@ -49,10 +57,7 @@ interface DatedBan extends Omit<NewBan, "milliseconds"> {
   readonly by: string | undefined
 }
 
-/** Adds a ban, or replaces the ban of the same client id, user name or address. */
-export const addBan = Effect.fnUntraced(function* (node: Needs, wanted: NewBan | DatedBan) {
-  yield* requireWritable(node)
-  const { bans } = node
+const banOf = Effect.fnUntraced(function* (node: Needs, wanted: NewBan | DatedBan) {
   const { kind, reason, tenant, value: text } = wanted
   const author = yield* Author
   // No client has a name with half of a surrogate pair, and the store would change it.
@@ -69,8 +74,16 @@ export const addBan = Effect.fnUntraced(function* (node: Needs, wanted: NewBan |
   if (reason.length + by.length > longestReason || !reason.isWellFormed() || !by.isWellFormed()) {
     return yield* refuse(`the reason and the source of a ban are text of at most ${longestReason} characters`)
   }
-  const ban: Ban = { kind, value, reason, by, since, until }
-  if (!bans.add(ban, author)) return yield* refuse("there are as many bans as bans.max_bans allows")
+  return { kind, value, reason, by, since, until } satisfies Ban
+})
+
+/** Adds a ban, or replaces the ban of the same client id, user name or address. */
+export const addBan = Effect.fnUntraced(function* (node: Needs, wanted: NewBan | DatedBan) {
+  yield* requireWritable(node)
+  const { bans } = node
+  const ban = yield* banOf(node, wanted)
+  const { kind, reason } = ban
+  if (!bans.add(ban, yield* Author)) return yield* refuse("there are as many bans as bans.max_bans allows")
   yield* auditChange(node, "ban added", { kind, ...shownBan(ban), reason: reason || undefined })
   yield* awaitDisk(node, bans.changedIn)
   return asListed(ban)

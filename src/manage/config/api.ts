@@ -7,6 +7,7 @@ import { alone, missing } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { Foreseen } from "../node/api.ts"
+import { preview } from "../preview/api.ts"
 import { settingsWait } from "../timeLimits.ts"
 
 const Lines = Schema.Array(Schema.String)
@@ -120,7 +121,9 @@ export const ConfigChange = Schema.Struct({
   /** A value may be a table, which sets each of its keys. A secret that is sent back as ******** stays as it is. */
   set: Schema.optional(Schema.Record(Schema.String, Schema.Json)),
   /** Only says what would happen. */
-  dry_run: Schema.optional(Schema.Boolean)
+  dry_run: Schema.optional(Schema.Boolean),
+  /** From the preview of a dry run. The change is refused if it would now delete materially more. */
+  confirm: Schema.optional(Schema.String)
 })
 
 /** `before` is missing for a new key, and `after` for a removed one. */
@@ -146,6 +149,8 @@ export const ConfigChanged = Schema.Struct({
   difference: Schema.Array(Difference),
   /** Empty if nothing differs, unless it is a dry run. */
   nodes: Schema.Array(NodeOutcome),
+  /** The costs on all nodes together. */
+  preview,
   warnings: Lines
 })
 
@@ -198,7 +203,7 @@ export const ConfigApi = group("config", {
   }).pipe(declared({
     summary: "Change stored settings",
     description:
-      "Makes one revision, and responds with its effect on each node. A refused change changes nothing, and the field faults names its keys. The status is 409 for an outdated revision, and for a key that the file, the environment or a flag sets.",
+      "Makes one revision, and responds with its effect on each node and the preview of its costs. A refused change changes nothing, and the field faults names its keys. The status is 409 for an outdated revision, and for a key that the file, the environment or a flag sets.",
     waits: settingsWait,
     combining: alone
   })),

@@ -14,6 +14,8 @@ import { differenceOf } from "../../config/stored/shownValues.ts"
 import { undoneValues } from "../../config/stored/undoneValues.ts"
 import { requireVersion } from "../cluster/requireVersion.ts"
 import { Invalid, type KeyError, NotFound, Refused } from "../errors.ts"
+import { previewOfNodes } from "../preview/Preview.ts"
+import { requireConfirmed } from "../preview/previewChange.ts"
 import { ctlPrincipal, CurrentPrincipal } from "../Principal.ts"
 import { awaitDisk, changedNothing, logChange, orNotFound, requireWritable } from "../server/Handlers.ts"
 import { nodeName, type Parts } from "../server/NodeParts.ts"
@@ -113,11 +115,17 @@ const attempt = Effect.fnUntraced(function* (node: Needs, change: ConfigChange, 
     new Map([...values].filter(([key]) => difference.some((one) => one.key === key))),
     dry_run
   )
-  const response = { revision: parent.number, dry_run, difference, warnings: yield* warningsOf(node, draft) }
+  const warnings = yield* warningsOf(node, draft)
+  const responseWith = (nodes: ConfigChanged["nodes"], revision = parent.number): ConfigChanged => (
+    { revision, dry_run, difference, warnings, nodes, preview: previewOfNodes(nodes) }
+  )
   const settles = revisions.toSettle
   if (dry_run || (difference.length === 0 && (restored === undefined || settles.length === 0))) {
     yield* changedNothing
-    return { ...response, nodes: dry_run ? yield* settingsPeers.previews(values) : [] }
+    return responseWith(dry_run ? yield* settingsPeers.previews(values) : [])
+  }
+  if (change.confirm !== undefined) {
+    yield* requireConfirmed(previewOfNodes(yield* settingsPeers.previews(values)), change.confirm)
   }
   if (node.isClosing) return yield* new Refused({ message: "the node is shutting down", code: "cannot_apply" })
   if (journal.failing !== null) {
@@ -153,7 +161,7 @@ const attempt = Effect.fnUntraced(function* (node: Needs, change: ConfigChange, 
     return yield* new Refused({ message, code: "cannot_apply" })
   }
   yield* awaitDisk(node, batch)
-  return { ...response, revision: revision.number, nodes: yield* settingsPeers.outcomes(revision) }
+  return responseWith(yield* settingsPeers.outcomes(revision), revision.number)
 })
 
 /** Refuses values that a member with a lower version cannot read. */

@@ -2,9 +2,10 @@
 import { Effect } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
 import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
-import { namedArgument, optionalArgument, requiredFlag, switchFlag, textFlag } from "../../base/terminal/flags.ts"
+import { namedArgument, optionalArgument, requiredFlag, textFlag } from "../../base/terminal/flags.ts"
 import { plain, timeText } from "../../base/terminal/render.ts"
 import { ask, askAndPrint, askSecret, inHelp, print, wrongUsage } from "../ctl/subcommand.ts"
+import { costLines, type PreviewFlags, previewFlags, withPreview } from "../preview/ctl.ts"
 import { getCommand } from "../support/ctl.ts"
 import type { Config, ConfigChange, ConfigChanged, Difference, NodeOutcome, RevisionEntry } from "./api.ts"
 
@@ -29,24 +30,37 @@ const states: { readonly [State in NodeOutcome["state"]]: string } = {
   ignored: "uses no stored settings"
 }
 
-const changedLines = ({ difference, dry_run, nodes, revision, warnings }: ConfigChanged): ReadonlyArray<string> => [
+const changedLines = (
+  { difference, dry_run, nodes, preview, revision, warnings }: ConfigChanged
+): ReadonlyArray<string> => [
   dry_run ? "dry run: nothing was changed" : `revision ${revision}${nodes.length === 0 ? ": nothing differs" : ""}`,
   ...differenceLines(difference),
   ...nodes.flatMap(({ effects, faults, need_restart, node, state }) => [
     `${plain(node)}: ${states[state]}`,
     ...indented([...effects, ...restartLines(need_restart), ...faults])
   ]),
+  ...costLines({ preview }),
   ...warnings.map((warning) => `warning: ${plain(warning)}`)
 ]
 
 const changeFlags = {
-  dry_run: switchFlag("dry-run", "Only say what would happen"),
+  ...previewFlags,
   revision: textFlag("revision", "N", "Refuse the change unless this is still the latest revision")
 }
 
 /** Exits with 1 if a node cannot apply the change. `more` are lines to print after its outcome. */
-export const changeSettings = Effect.fnUntraced(function* (payload: ConfigChange, more: ReadonlyArray<string> = []) {
-  const changed = yield* ask((api) => api.config.change({ payload }))
+export const changeSettings = Effect.fnUntraced(function* (
+  { isConfirmed = false, isDryRun = false, ...change }: ConfigChange & Partial<PreviewFlags>,
+  more: ReadonlyArray<string> = []
+) {
+  const changed = yield* withPreview(
+    { isConfirmed, isDryRun },
+    ({ confirm, dry_run }) =>
+      ask((api) =>
+        api.config.change({ payload: { ...change, dry_run: dry_run === "true", ...confirm && { confirm } } })
+      ),
+    { isDryRunKnown: true }
+  )
   yield* print(changed, () => [...changedLines(changed), ...more])
   if (changed.nodes.some(({ state }) => state === "failed")) return yield* exitWith(ExitCode.Refused, [])
 })

@@ -6,6 +6,8 @@ import { holder, merged, mergedPages, missing } from "../combining.ts"
 import { changeOfOne, declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { nodeField, pageFields, pageQuery, paging, tenantOfRow, tenantQuery } from "../pages.ts"
+import { aboutDeletion, deletionQuery, preview } from "../preview/api.ts"
+import { jointPreview } from "../preview/Preview.ts"
 import { shownPayloadFields } from "../retained/api.ts"
 
 export const ListedDelayed = Schema.Struct({
@@ -41,7 +43,7 @@ export const ShownDelayed = Schema.Struct({
   ...shownPayloadFields
 })
 
-export const DelayedCancelled = Schema.Struct({ cancelled: Schema.Int, missing })
+export const DelayedCancelled = Schema.Struct({ cancelled: Schema.Int, preview, missing })
 
 export type ListedDelayed = typeof ListedDelayed.Type
 export type DelayedPage = typeof DelayedPage.Type
@@ -78,15 +80,18 @@ export const DelayedApi = group("delayed", {
     combining: holder
   })),
   HttpApiEndpoint.delete("cancelAll", "/", {
-    query: DelayedFilter.fields,
+    query: { ...DelayedFilter.fields, ...deletionQuery },
     success: DelayedCancelled,
     error: [Invalid, NotFound, Refused]
   }).pipe(declared({
     summary: "Cancel all delayed messages that match",
     description:
-      "The request needs a topic filter, a publisher or a user name. The nodes in missing may have kept their messages.",
+      `The request needs a topic filter, a publisher or a user name. The nodes in missing may have kept their messages. ${aboutDeletion}`,
     exampleQuery: { filter: "pump/#" },
     forTenants: "Only the messages that the tenant has published.",
-    combining: merged<DelayedCancelled>("members", (all) => ({ cancelled: sumOf(all, (one) => one.cancelled) }))
+    combining: merged<DelayedCancelled>(
+      "members",
+      (all, byNode) => ({ cancelled: sumOf(all, (one) => one.cancelled), preview: jointPreview(byNode) })
+    )
   }))
 ])

@@ -11,7 +11,8 @@ import {
   textFlag
 } from "../../base/terminal/flags.ts"
 import { aligned, bytesText, plain, timeText } from "../../base/terminal/render.ts"
-import { ask, askAndPrint, askForPage, inHelp, print, tenantRows } from "../ctl/subcommand.ts"
+import { ask, askAndPrint, askForPage, inHelp, print, tenantRows, wrongUsage } from "../ctl/subcommand.ts"
+import { previewAndChange, previewFlags } from "../preview/ctl.ts"
 import { payloadLines } from "../retained/ctl.ts"
 import type { ShownDelayed } from "./api.ts"
 
@@ -64,18 +65,24 @@ const show = Command.make("show", {
 const cancel = Command.make("cancel", {
   id: optionalArgument("id", "The id of one message"),
   filter: textFlag("topic", "FILTER", "Cancel the messages to this topic, or to all topics of this filter"),
-  ...publishers
-}, ({ id, ...query }) =>
+  ...publishers,
+  ...previewFlags
+}, ({ id, isConfirmed, isDryRun, ...query }) =>
   Effect.gen(function* () {
     if ((id === undefined) === Object.values(query).every((value) => value === undefined) || id === "") {
       return yield* exitWith(ExitCode.Usage, ["emqttd: name either one id, or --topic, --client or --user."])
     }
     if (id === undefined) {
-      return yield* askAndPrint((api) => api.delayed.cancelAll({ query }), ({ cancelled }) => [
-        `cancelled messages: ${cancelled}`
-      ])
+      const done = yield* previewAndChange({ isConfirmed, isDryRun }, ({ as_of, dry_run }) =>
+        ask((api) => api.delayed.cancelAll({ query: { ...query, as_of, dry_run } })))
+      return done && (yield* print(done, () => [`cancelled messages: ${done.cancelled}`]))
     }
-    yield* ask((api) => api.delayed.cancel({ params: { id } }))
+    if (isDryRun) {
+      return yield* wrongUsage("--dry-run needs filters. `emqttd ctl delayed show` shows one message.")
+    }
+    yield* ask((api) =>
+      api.delayed.cancel({ params: { id } })
+    )
     yield* print({ cancelled: 1 }, () => [`cancelled: ${plain(id)}`])
   })).pipe(
     Command.withDescription("Cancel one delayed message, or all of a topic or a publisher"),

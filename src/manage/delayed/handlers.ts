@@ -7,6 +7,7 @@ import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { matchesName } from "../../mqtt/topicRelations.ts"
 import { asRefused, Invalid, refuse } from "../errors.ts"
 import { shownPayload } from "../messages/messageFields.ts"
+import { deletionOf } from "../preview/asOf.ts"
 import { ownScope, type Scope, scopeOf } from "../Scope.ts"
 import { changedNothing, commitChange, type Handlers, orNotFound } from "../server/Handlers.ts"
 import { type Parts, runInSlices } from "../server/NodeParts.ts"
@@ -15,7 +16,7 @@ import type { DelayedApi, DelayedFilter, ListedDelayed } from "./api.ts"
 
 export const handlers: Handlers<
   typeof DelayedApi,
-  Parts<"auditLog" | "builtIn" | "journal" | "log" | "scheduler" | "services">
+  Parts<"auditLog" | "builtIn" | "currentSettings" | "journal" | "log" | "scheduler" | "services">
 > = (node) => {
   const { delayed } = node.services
   const find = Effect.fnUntraced(function* (id: string) {
@@ -49,17 +50,24 @@ export const handlers: Handlers<
       if (!delayed.cancel(found)) return yield* refuse("the message is on its way to another node")
       yield* commitChange(node, "delayed message cancelled", { id, topic: found.topic })
     }),
-    cancelAll: Effect.fnUntraced(function* ({ query }) {
+    cancelAll: Effect.fnUntraced(function* ({ query: { as_of, dry_run, ...query } }) {
       if ((query.filter ?? query.publisher ?? query.user_name) === undefined) {
         return yield* new Invalid({ message: "name the messages with filter, publisher or user_name" })
       }
       const scope = yield* scopeOf(node, query)
       const matches = yield* matcherOf(scope, query)
-      const cancelled = yield* runInSlices(node, () => cancelling(node, matches))
+      const { isDryRun, mark: [asOf = Infinity], preview } = yield* deletionOf(node, { as_of, dry_run }, [
+        node.scheduler.refresh()
+      ])
+      const count = yield* runInSlices(
+        node,
+        () => cancelling(node, (one) => one.receivedAt <= asOf && matches(one), isDryRun)
+      )
+      const cancelled = isDryRun ? 0 : count
       yield* cancelled === 0
         ? changedNothing
         : commitChange(node, "delayed messages cancelled", { ...query, cancelled })
-      return { cancelled }
+      return { cancelled, preview: preview({ effect: "deletes", of: "delayed_messages", count, detail: "" }) }
     })
   }
 }
@@ -81,10 +89,10 @@ const matcherOf = (scope: Scope, { filter, publisher, user_name }: DelayedFilter
 const cost = { look: 1, cancel: 8 }
 
 /** Returns the number of cancelled messages. */
-function* cancelling({ services: { delayed } }: Parts<"services">, matches: Matcher): Work<number> {
+function* cancelling({ services: { delayed } }: Parts<"services">, matches: Matcher, isDryRun: boolean): Work<number> {
   let cancelled = 0
   for (const one of atMost(delayed.size, delayed.values())) {
-    const isCancelled = matches(one) && delayed.cancel(one)
+    const isCancelled = matches(one) && (isDryRun || delayed.cancel(one))
     if (isCancelled) cancelled++
     yield isCancelled ? cost.cancel : cost.look
   }

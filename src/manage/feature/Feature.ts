@@ -2,13 +2,26 @@
 // app/features.ts lists them. Every start and every command loads that file, so it has declarations and no code.
 import type { Effect } from "effect"
 import type { Settings } from "../../config/Settings.ts"
-import type { SettingsDeclaration } from "../../config/SettingsDeclaration.ts"
+import type { LazyCode, SettingsDeclaration } from "../../config/SettingsDeclaration.ts"
 import type { Alerting } from "../../metrics/AlertKind.ts"
 import type { RecordKind } from "../../store/RecordKind.ts"
+import type { Cost } from "../preview/api.ts"
+import type { Parts } from "../server/NodeParts.ts"
 import type { UpgradeStep } from "../upgrade/UpgradeStep.ts"
 import type { Extension } from "./Extension.ts"
 import type { LoginMethod } from "./LoginMethod.ts"
 import type { Management } from "./Management.ts"
+
+export interface FeatureCosts {
+  /**
+   * Counts the data of the feature that the settings `next` would delete on this node. It changes nothing. A loss that
+   * the change makes possible is listed even with the count 0, because a node that does not respond may have more.
+   */
+  readonly costsOf: (
+    node: Parts<"currentSettings" | "extensions" | "sessions">,
+    next: Settings
+  ) => Effect.Effect<ReadonlyArray<Cost>>
+}
 
 export interface Feature {
   /** The name of its folder. */
@@ -24,6 +37,8 @@ export interface Feature {
   readonly alerts?: Readonly<Record<string, Alerting>>
   /** Its changed defaults that can lock out the clients of an existing installation. */
   readonly upgradeSteps?: () => Promise<ReadonlyArray<UpgradeStep>>
+  /** Its part of the preview of a change of settings. `isNeeded` gets the settings in force. */
+  readonly costs?: LazyCode<FeatureCosts>
   readonly login?: LoginMethod
   /** Checks the settings of the file before the start touches the store. An error ends the start. */
   readonly checkStart?: (

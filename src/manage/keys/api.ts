@@ -4,9 +4,10 @@ import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { keyRoles } from "../../access/keys/ApiKey.ts"
 import { alone } from "../combining.ts"
-import { changeByName, changeOfOne, declared, group } from "../endpoint.ts"
+import { changeByName, declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { pageFields, pageQuery, paging, tenantOfRow, tenantQuery } from "../pages.ts"
+import { aboutPreview, previewedChange, previewQuery } from "../preview/api.ts"
 
 export const ListedKey = Schema.Struct({
   /** The user name for Basic authentication. That of a tenant's key is TENANT/NAME. */
@@ -67,18 +68,19 @@ export const KeysApi = group("keys", {
     forTenants: "The key belongs to the tenant.",
     combining: alone
   })),
-  HttpApiEndpoint.delete("remove", "/:name", changeByName).pipe(declared({
+  HttpApiEndpoint.delete("remove", "/:name", { params: changeByName.params, ...previewedChange }).pipe(declared({
     summary: "Delete an API key",
-    description: "The key stops working at once.",
+    description: `The key stops working at once. ${aboutPreview}`,
     forTenants: "Only the tenant's keys.",
     combining: alone
   })),
-  HttpApiEndpoint.delete("removeByQuery", "/", { query: { name: Schema.String }, ...changeOfOne }).pipe(declared({
-    summary: "Delete an API key that the query names",
-    description: `Use it for the names "." and "..", which do not fit into a path.`,
-    forTenants: "Only the tenant's keys.",
-    combining: alone
-  })),
+  HttpApiEndpoint.delete("removeByQuery", "/", { ...previewedChange, query: { name: Schema.String, ...previewQuery } })
+    .pipe(declared({
+      summary: "Delete an API key that the query names",
+      description: `Use it for the names "." and "..", which do not fit into a path.`,
+      forTenants: "Only the tenant's keys.",
+      combining: alone
+    })),
   HttpApiEndpoint.delete("removeByCreator", "/created-by/:creator", {
     params: { creator: Schema.String },
     success: Schema.Struct({ deleted: Schema.Array(Schema.String) }),

@@ -7,6 +7,7 @@ import { listFlags, namedArgument, onlyTenant, readLifetime, tenantFlag, textFla
 import { plain } from "../../base/terminal/render.ts"
 import { ask, askAndPrint, askForPage, inHelp, nodeClient, print } from "../ctl/subcommand.ts"
 import { declareIf, leakedFlag, stoppedLines } from "../leaks/ctl.ts"
+import { costLines, previewAndChange, previewFlags, previewIn, withResponse } from "../preview/ctl.ts"
 import type { ListedKey } from "./api.ts"
 
 const name = namedArgument("name", "The name of the key, which is also its user name, such as shop or acme/backend")
@@ -81,17 +82,30 @@ const add = Command.make("add", {
     ])
   )
 
-const remove = Command.make("delete", { name, leaked: leakedFlag }, ({ leaked, name }) =>
-  Effect.gen(function* () {
-    yield* ask((api) =>
-      isDotName(name) ? api.keys.removeByQuery({ query: { name } }) : api.keys.remove({ params: { name } })
-    )
-    const stopped = yield* declareIf(leaked, "key", name)
-    yield* print({ deleted: name, stopped }, () => [`deleted: ${plain(name)}`, ...stoppedLines(stopped)])
-  })).pipe(
-    Command.withDescription("Delete a key. Its delayed messages stay, unless you add --leaked."),
-    Command.withShortDescription("Delete a key")
-  )
+const remove = Command.make(
+  "delete",
+  { name, leaked: leakedFlag, ...previewFlags },
+  ({ leaked, name, ...flags }) =>
+    Effect.gen(function* () {
+      const done = yield* previewAndChange(flags, ({ confirm, dry_run }) =>
+        ask((api) =>
+          previewIn(
+            isDotName(name)
+              ? api.keys.removeByQuery({ query: { name, confirm, dry_run }, ...withResponse })
+              : api.keys.remove({ params: { name }, query: { confirm, dry_run }, ...withResponse })
+          )
+        ))
+      if (done === undefined) return
+      const stopped = yield* declareIf(leaked, "key", name)
+      yield* print(
+        { deleted: name, stopped, ...done },
+        () => [`deleted: ${plain(name)}`, ...costLines(done), ...stoppedLines(stopped)]
+      )
+    })
+).pipe(
+  Command.withDescription("Delete a key. Its delayed messages stay, unless you add --leaked."),
+  Command.withShortDescription("Delete a key")
+)
 
 const removeByCreator = Command.make("delete-created-by", {
   creator: namedArgument("creator", `A creator that the list shows, such as "person ann"`)

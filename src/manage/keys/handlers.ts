@@ -6,6 +6,10 @@ import { isDotName } from "../../base/platform/isDotName.ts"
 import { firstPlaceholder } from "../../config/TopicTemplate.ts"
 import { hasMoreBytes, validateTopicFilter } from "../../mqtt/Topic.ts"
 import { refuse } from "../errors.ts"
+import type { PreviewQuery } from "../preview/api.ts"
+import { lockOutsOfKey } from "../preview/lockOuts.ts"
+import { previewOf } from "../preview/Preview.ts"
+import { previewed } from "../preview/previewChange.ts"
 import { CurrentPrincipal } from "../Principal.ts"
 import { ownScope, type Scope, scopeOf, tenantField } from "../Scope.ts"
 import {
@@ -39,13 +43,21 @@ type Needs = Parts<
 
 export const handlers: Handlers<typeof KeysApi, Needs> = (node) => {
   const { keys } = node.builtIn
-  const remove = Effect.fnUntraced(function* (given: string) {
-    yield* requireWritable(node)
+  const remove = Effect.fnUntraced(function* (given: string, query: PreviewQuery) {
     const scope = yield* ownScope
     const name = scope.qualified(given)
-    const removed = scope.includes(keys.find(name)?.tenant) ? keys.remove(name) : undefined
-    const { batch } = yield* orNotFound(removed, `there is no key ${given} in the store`)
-    yield* commitChange(node, "API key removed", { key: name }, batch)
+    const noKey = `there is no key ${given} in the store`
+    yield* orNotFound(keys.isStored(name) && scope.includes(keys.find(name)?.tenant) || undefined, noKey)
+    const preview = previewOf([], { lock_outs: lockOutsOfKey(yield* CurrentPrincipal, name) })
+    return yield* previewed(
+      query,
+      preview,
+      Effect.gen(function* () {
+        yield* requireWritable(node)
+        const { batch } = yield* orNotFound(keys.remove(name), noKey)
+        yield* commitChange(node, "API key removed", { key: name }, batch)
+      })
+    )
   })
   return {
     list: Effect.fnUntraced(function* ({ query }) {
@@ -98,8 +110,8 @@ export const handlers: Handlers<typeof KeysApi, Needs> = (node) => {
       const url = scope.isConfined ? undefined : localUrl(node.httpAddresses, node.currentSettings.http)
       return { key: listed(scope, key, false), secret, ...(url === undefined ? {} : { url }) }
     }),
-    remove: ({ params }) => remove(params.name),
-    removeByQuery: ({ query }) => remove(query.name),
+    remove: ({ params, query }) => remove(params.name, query),
+    removeByQuery: ({ query }) => remove(query.name, query),
     removeByCreator: Effect.fnUntraced(function* ({ params: { creator } }) {
       yield* requireWritable(node)
       const deleted = yield* removeKeysOf(node, yield* ownScope, creator)

@@ -8,6 +8,8 @@ import { type All, merged, missing } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
 import { Refused } from "../errors.ts"
 import { combinedListeners, ListenerStatus } from "../listeners/api.ts"
+import { Cost, preview } from "../preview/api.ts"
+import { previewOf, previewOfNodes } from "../preview/Preview.ts"
 import { settingsWait } from "../timeLimits.ts"
 import { backupStates } from "./backupText.ts"
 
@@ -100,18 +102,22 @@ export const Reloaded = Schema.Struct({
    */
   faults: Schema.Array(Schema.String),
   /** Changed settings that need a restart. */
-  need_restart: Schema.Array(Schema.String)
+  need_restart: Schema.Array(Schema.String),
+  /** What the reload has cost. It is missing if nothing has changed. */
+  preview
 })
 export type Reloaded = typeof Reloaded.Type
 
 /** The effects that other settings have on a node, or would have. */
 export const Foreseen = Schema.Struct({
-  /** Such as "closes listener ws, disconnects 12 clients". */
+  /** Such as "closes listener ws". */
   effects: Schema.Array(Schema.String),
   /** The names of the listeners that close. */
   closes: Schema.Array(Schema.String),
   /** The number of clients that lose their connection. */
   disconnects: Schema.Int,
+  /** This node's part of the preview. A node of an earlier version has none. */
+  costs: Schema.optional(Schema.Array(Cost)),
   need_restart: Reloaded.fields.need_restart
 })
 export type Foreseen = typeof Foreseen.Type
@@ -122,6 +128,7 @@ export type ReloadPreview = typeof ReloadPreview.Type
 /** `nodes` has an entry for each worker of the node. */
 export const ReloadPreviews = Schema.Struct({
   nodes: Schema.Array(Schema.Struct({ node: Schema.String, ...ReloadPreview.fields })),
+  preview,
   missing
 })
 export type ReloadPreviews = typeof ReloadPreviews.Type
@@ -179,7 +186,8 @@ export const combinedCounts = (all: All<Counts>): Counts =>
 /** All workers read the same files, so equal errors count once. */
 export const combinedReloads = (all: All<Reloaded>): Reloaded => ({
   faults: [...new Set(all.flatMap(({ faults }) => faults))],
-  need_restart: [...new Set(all.flatMap(({ need_restart }) => need_restart))]
+  need_restart: [...new Set(all.flatMap(({ need_restart }) => need_restart))],
+  preview: previewOf(all.flatMap(({ preview }) => preview?.costs ?? []))
 })
 
 /** Each worker becomes a branch with its number or name. */
@@ -228,9 +236,12 @@ export const NodeApi = group("node", {
   HttpApiEndpoint.post("previewReload", "/reload/dry-run", { success: ReloadPreviews, error: Refused }).pipe(declared({
     summary: "Say what a reload would do",
     description:
-      "Reads the files and changes nothing. Returns their errors, the listeners that would close, and the clients that would be disconnected.",
+      "Reads the files and changes nothing. Returns their errors, the listeners that would close, and the preview of the costs.",
     unaudited: "it changes nothing",
     waits: { ...settingsWait, for: "the check of the settings", isTest: true },
-    combining: merged<ReloadPreviews>("workers", (all) => ({ nodes: all.flatMap(({ nodes }) => nodes) }))
+    combining: merged<ReloadPreviews>("workers", (all) => {
+      const nodes = all.flatMap(({ nodes }) => nodes)
+      return { nodes, preview: previewOfNodes(nodes) }
+    })
   }))
 ])

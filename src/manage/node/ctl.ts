@@ -8,6 +8,7 @@ import { aligned, bytesText, plain, spanText } from "../../base/terminal/render.
 import type { MissingWorker } from "../ctl/askWorkers.ts"
 import { statusLines } from "../ctl/statusLines.ts"
 import { ask, askAndPrint, inHelp, nodeClient, print } from "../ctl/subcommand.ts"
+import { asksPerson, confirmCosts, costLines, previewFlags } from "../preview/ctl.ts"
 import type { Counts, ReloadPreviews, Status, TreePart } from "./api.ts"
 
 const figureHeadings = ["UP", "CONNECTIONS", "SESSIONS", "MEMORY"]
@@ -147,13 +148,14 @@ export const countersCommand = Command.make(
   inHelp("Overview", 4)
 )
 
-const previewLines = ({ nodes }: ReloadPreviews): ReadonlyArray<string> => [
+const previewLines = ({ nodes, preview }: ReloadPreviews): ReadonlyArray<string> => [
   "dry run: nothing was changed",
   ...nodes.flatMap(({ effects, faults, need_restart, node }) => {
     const lines = [...effects, ...need_restart.map((key) => `needs a restart: ${key}`)]
     const shown = lines.length === 0 && faults.length === 0 ? ["reads its files again; no setting differs"] : lines
     return shown.map((line) => plain(`${node}: ${line}`))
-  })
+  }),
+  ...costLines({ preview })
 ]
 
 const previewReload = Effect.gen(function* () {
@@ -163,14 +165,14 @@ const previewReload = Effect.gen(function* () {
   if (faults.length > 0) return yield* exitWith(ExitCode.Refused, faults.map((error) => `emqttd: ${error}`))
 })
 
-export const reloadCommand = Command.make("reload", {
-  isDryRun: switchFlag("dry-run", "Only say what would happen")
-}, ({ isDryRun }) =>
+export const reloadCommand = Command.make("reload", previewFlags, (flags) =>
   Effect.gen(function* () {
-    if (isDryRun) return yield* previewReload
-    const { faults, need_restart } = yield* ask((api) => api.node.reload())
-    yield* print({ faults, need_restart }, () => [
+    if (flags.isDryRun) return yield* previewReload
+    if (yield* asksPerson(flags)) yield* confirmCosts(() => ask((api) => api.node.previewReload()))
+    const { faults, need_restart, preview } = yield* ask((api) => api.node.reload())
+    yield* print({ faults, need_restart, preview }, () => [
       ...(faults.length === 0 ? ["settings read again"] : []),
+      ...costLines({ preview }),
       ...need_restart.map((key) => `changed, but needs a restart: ${key}`)
     ])
     if (faults.length > 0) return yield* exitWith(ExitCode.Refused, faults.map((error) => `emqttd: ${error}`))
@@ -181,7 +183,7 @@ export const reloadCommand = Command.make("reload", {
     Command.withShortDescription("Read settings, access rules and certificates again, like SIGHUP"),
     Command.withExamples([
       { command: "emqttd ctl reload", description: "Apply changes of the configuration file" },
-      { command: "emqttd ctl reload --dry-run", description: "See which listeners and clients that would affect" }
+      { command: "emqttd ctl reload --dry-run", description: "See which clients and messages that would affect" }
     ]),
     inHelp("Set-up", 2)
   )

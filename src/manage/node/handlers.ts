@@ -2,6 +2,7 @@
 import { Effect } from "effect"
 import { noticeDisplacedFiles } from "../../store/noticeDisplacedFiles.ts"
 import { withinLimit } from "../pages.ts"
+import { previewOfNodes } from "../preview/Preview.ts"
 import { type Handlers, logChange } from "../server/Handlers.ts"
 import { nodeName, type Parts } from "../server/NodeParts.ts"
 import type { NodeApi } from "./api.ts"
@@ -36,5 +37,8 @@ export const handlers: Handlers<typeof NodeApi, Needs> = (node) => ({
   counters: () => Effect.succeed({ ...node.services.counters.snapshot() }),
   reload: () => Effect.andThen(logChange(node, "reload of the settings requested"), node.program.reload),
   previewReload: () =>
-    Effect.map(node.program.previewReload, (preview) => ({ nodes: [{ node: nodeName(node), ...preview }] }))
+    Effect.map(node.program.previewReload, (own) => {
+      const nodes = [{ node: nodeName(node), ...own }]
+      return { nodes, preview: previewOfNodes(nodes) }
+    })
 })

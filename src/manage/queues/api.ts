@@ -7,6 +7,8 @@ import { changeOfOne, declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { MessageProperties } from "../messages/api.ts"
 import { tenantOfRow, tenantQuery } from "../pages.ts"
+import { deletionQuery, preview } from "../preview/api.ts"
+import { jointPreview } from "../preview/Preview.ts"
 import { shownPayloadFields } from "../retained/api.ts"
 
 export const QueuedMessage = Schema.Struct({
@@ -44,6 +46,7 @@ export const QueueDeletion = Schema.Struct({
   messages: Schema.Int,
   /** The matching messages that stay, because they are on their way to a connected client. */
   in_flight: Schema.Int,
+  preview,
   next,
   missing
 })
@@ -66,7 +69,8 @@ export const QueueDeletionQuery = Schema.Struct({
   id: Schema.optional(Schema.String),
   all: Schema.optional(Schema.Literal("true")),
   /** Required, so that a misspelled name deletes nothing. */
-  dry_run: Schema.Literals(["true", "false"])
+  dry_run: Schema.Literals(["true", "false"]),
+  as_of: deletionQuery.as_of
 })
 
 export const KeptQueue = Schema.Struct({
@@ -112,7 +116,7 @@ const exampleQuery = { filter: "commands/#", dry_run: "true" }
 const aboutReading =
   "Returns the messages with their payloads, the oldest first, also those on disk. filter is a topic filter. limit is 100 by default and at most 1,000. A page may be shorter, or empty. next is the value of after for the next page, and null at the end."
 const aboutDeleting =
-  "Needs one of id, filter and all=true. dry_run=true only counts, and dry_run=false deletes. The response comes when the deletion is on disk. A long queue needs several requests: repeat the request with after=NEXT until next is null."
+  "Needs one of id, filter and all=true. dry_run=true only counts, and dry_run=false deletes. The response comes when the deletion is on disk. A long queue needs several requests: repeat the request with after=NEXT until next is null. With the value as_of of the first preview, a request spares all messages that have come since."
 const aboutGroup = "The group is a filter such as $share/workers/jobs. Each node has its own part of the queue."
 
 export const QueuesApi = group("queues", {
@@ -150,7 +154,8 @@ export const QueuesApi = group("queues", {
     description: `${aboutGroup} ${aboutDeleting} A message that a member has taken is in the queue of its session.`,
     exampleQuery,
     forTenants: "Only groups whose members all belong to the tenant.",
-    combining: merged<QueueDeletion>("members", (all) => ({
+    combining: merged<QueueDeletion>("members", (all, byNode) => ({
+      preview: jointPreview(byNode),
       dry_run: all[0].dry_run,
       messages: sumOf(all, ({ messages }) => messages),
       in_flight: sumOf(all, ({ in_flight }) => in_flight),

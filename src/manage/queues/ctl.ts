@@ -1,5 +1,5 @@
 // `emqttd ctl queues`.
-import { Effect } from "effect"
+import { Effect, Struct } from "effect"
 import { Command } from "effect/cli"
 import { counted } from "../../base/std/text.ts"
 import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
@@ -14,7 +14,9 @@ import {
 } from "../../base/terminal/flags.ts"
 import { aligned, bytesText, plain, timeText } from "../../base/terminal/render.ts"
 import { ask, askAndPrint, inHelp, print, wrongUsage } from "../ctl/subcommand.ts"
+import { previewFlags, withPreview } from "../preview/ctl.ts"
 import type { KeptQueueList, QueueDeletion, QueueDeletionQuery, QueuedMessage, QueuePage, QueueQuery } from "./api.ts"
+import { withPart } from "./deleteInParts.ts"
 
 const queueFlags = {
   clientId: optionalArgument("client-id", "The client id of a session"),
@@ -78,9 +80,7 @@ const show = Command.make("show", {
     ])
   )
 
-type Deleted = Omit<QueueDeletion, "next">
-
-const deletedLines = ({ dry_run, in_flight, messages }: Deleted): ReadonlyArray<string> => [
+const deletedLines = ({ dry_run, in_flight, messages }: Omit<QueueDeletion, "next">): ReadonlyArray<string> => [
   ...(dry_run ? ["dry run: nothing was deleted"] : []),
   `${dry_run ? "matching" : "deleted"} messages: ${messages}`,
   ...(in_flight === 0 ? [] : [`in flight: ${in_flight}. They stay, because the client is connected.`])
@@ -90,44 +90,46 @@ const remove = Command.make("delete", {
   ...queueFlags,
   id: textFlag("id", "ID", "Only the message with this id, as `emqttd ctl queues show` prints it"),
   isAll: switchFlag("all", "All messages"),
-  isDryRun: switchFlag("dry-run", "Only count the messages")
-}, ({ clientId, filter, group, id, isAll, isDryRun, tenant }) =>
+  ...previewFlags
+}, ({ clientId, filter, group, id, isAll, tenant, ...flags }) =>
   Effect.gen(function* () {
     yield* requireOneQueue(clientId, group)
     if ([isAll, filter !== undefined, id !== undefined].filter(Boolean).length !== 1) {
       return yield* wrongUsage("choose the messages with one of --id, --filter and --all.")
     }
-    let sum: Deleted = { dry_run: isDryRun, messages: 0, in_flight: 0 }
-    let after: string | undefined
-    do {
-      const query: QueueDeletionQuery = {
-        tenant,
-        id,
-        filter,
-        after,
-        all: isAll ? "true" : undefined,
-        dry_run: `${isDryRun}`
-      }
-      const { in_flight, messages, missing = [], next }: QueueDeletion = yield* ask((api) =>
-        group === undefined
-          ? api.queues.deleteOfSession({ params: { clientId: clientId ?? "" }, query })
-          : api.queues.deleteOfGroup({ params: { group }, query })
-      )
-      sum = {
-        dry_run: isDryRun,
-        messages: sum.messages + messages,
-        in_flight: sum.in_flight + in_flight,
-        missing: missing.length > 0 ? missing : sum.missing
-      }
-      after = next ?? undefined
-    } while (after !== undefined)
+    const sum = yield* withPreview(
+      flags,
+      Effect.fnUntraced(function* ({ as_of, dry_run }) {
+        let sum: QueueDeletion | undefined
+        do {
+          const query: QueueDeletionQuery = {
+            tenant,
+            id,
+            filter,
+            after: sum?.next ?? undefined,
+            all: isAll ? "true" : undefined,
+            dry_run: dry_run ?? "false",
+            as_of: as_of ?? sum?.preview?.as_of
+          }
+          sum = withPart(
+            sum,
+            yield* ask((api) =>
+              group === undefined
+                ? api.queues.deleteOfSession({ params: { clientId: clientId ?? "" }, query })
+                : api.queues.deleteOfGroup({ params: { group }, query })
+            )
+          )
+        } while (sum.next !== null)
+        return sum
+      })
+    )
     if (id !== undefined && sum.messages === 0) {
       const reason = sum.in_flight > 0
         ? "the message is in flight. It can be deleted while its client is away."
         : "the queue has no message with this id. Show the queue again."
       return yield* exitWith(ExitCode.Refused, [`emqttd: ${reason}`])
     }
-    yield* print(sum, deletedLines)
+    yield* print(Struct.omit(sum, ["next"]), deletedLines)
   })).pipe(
     Command.withDescription(
       "Delete one message from the queue of a session or a shared group, those of a topic filter, or all. Subscriptions stay."

@@ -13,6 +13,7 @@ import type { PublishProperties } from "../../mqtt/Packet.ts"
 import { matches, validateTopicFilter } from "../../mqtt/Topic.ts"
 import { Invalid, NotFound, refuse, type Refused } from "../errors.ts"
 import { propertyFields, shownPayload } from "../messages/messageFields.ts"
+import { deletionOf } from "../preview/asOf.ts"
 import { Author } from "../Principal.ts"
 import { reservedTopics } from "../reservedTopics.ts"
 import { type Scope, scopeOf } from "../Scope.ts"
@@ -52,6 +53,8 @@ const defaultLimit = 100
 /** A page ends with the message that reaches this size. */
 const pageBytes = 1024 * 1024
 const searchedAtOnce = 1_024
+/** The mark of a preview has to fit into an address. */
+const maxMarkedSubQueues = 8
 
 interface NamedQueue extends Queue {
   /** Names the queue in the audit log. */
@@ -175,6 +178,17 @@ const show = Effect.fnUntraced(
   }
 )
 
+/**
+ * The mark is a time, and pairs of a stored sub-queue and its last message. A message that a member gives back, or that
+ * another node has kept, may be older than its place in the queue. So the time decides only if the mark has no place.
+ */
+const wasThereAt = ([time = Infinity, ...ends]: ReadonlyArray<number>, subQueue: Outgoing, one: WaitingMessage) => {
+  const at = one.kind === "stored"
+    ? ends.findIndex((number, at) => at % 2 === 0 && number === subQueue.durable?.number)
+    : -1
+  return at < 0 ? one.message.receivedAt <= time : one.number <= (ends[at + 1] ?? 0)
+}
+
 /** All requests of a deletion share one audit entry. Each updates it, so one that ends halfway is audited too. */
 const remove = Effect.fnUntraced(
   function* (
@@ -190,14 +204,19 @@ const remove = Effect.fnUntraced(
     const isMatch = yield* matching(queue.scope, filter)
     const isReserved = reservedTopics(node, queue.scope, "publish")
     // Only the holder of a session may judge the cursor.
-    yield* sizeOf(queue)
+    const ends = yield* queue.inTurn((subQueues) =>
+      subQueues.slice(0, maxMarkedSubQueues).flatMap(({ durable }) =>
+        durable ? [durable.number, durable.lastSequence] : []
+      )
+    )
+    const { mark, preview } = yield* deletionOf(node, query, [node.services.scheduler.refresh(), ...ends])
     const from = id === undefined || after !== undefined ? yield* cursorOf(node, queue, after) : cursorBefore(id)
     const isChange = dry_run === "false"
     const counts = { messages: 0, in_flight: 0 }
     let hasLooked = false
     const take = (subQueue: Outgoing, found: ReadonlyArray<WaitingMessage>) => {
       const selected = found.filter(id === undefined ? isMatch : (one) => idOf(subQueue, one) === id)
-        .filter(({ message }) => !isReserved(message.topic))
+        .filter((one) => !isReserved(one.message.topic) && wasThereAt(mark, subQueue, one))
       const deleted = selected.filter((one) => isDeletable(subQueue, one))
       counts.messages += deleted.length
       counts.in_flight += selected.length - deleted.length
@@ -230,7 +249,12 @@ const remove = Effect.fnUntraced(
     const next = yield* Effect.onExit(walk, () => audit)
     if (next !== null && deletion !== undefined) deletions.set(nameAt(next), deletion)
     if (hasChanged()) yield* awaitDisk(node)
-    return { dry_run: !isChange, ...counts, next: hasLooked ? null : cursorText(node, next) }
+    return {
+      dry_run: !isChange,
+      ...counts,
+      preview: preview({ effect: "deletes", of: "queued_messages", count: counts.messages, detail: "from the queue" }),
+      next: hasLooked ? null : cursorText(node, next)
+    }
   }
 )
 

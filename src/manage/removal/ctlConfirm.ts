@@ -1,17 +1,13 @@
 // The dialogue of `emqttd ctl tenants remove` and `emqttd ctl users delete --purge`.
 import { Console, Effect, Record } from "effect"
 import { askLine, hasPerson } from "../../base/terminal/askLine.ts"
-import { switchFlag } from "../../base/terminal/flags.ts"
 import { aligned, plain } from "../../base/terminal/render.ts"
 import type { ApiCall } from "../ctl/NodeClient.ts"
 import { ask, askAndPrint, print, printsJson, wrongUsage } from "../ctl/subcommand.ts"
+import type { PreviewFlags } from "../preview/ctl.ts"
+import { costsHaveGrown } from "../preview/Preview.ts"
 import type { RemovalPreview, Removed } from "./api.ts"
-import { items } from "./items.ts"
-
-export const removalFlags = {
-  isDryRun: switchFlag("dry-run", "Only show what would go"),
-  isConfirmed: switchFlag("yes", "Do not ask")
-}
+import { hasGrown, items } from "./items.ts"
 
 /** The kinds that a removal has found, with their counts. */
 export const countRows = ({ counts }: RemovalPreview): ReadonlyArray<readonly [string, string]> =>
@@ -31,19 +27,23 @@ const removedLines = ({ name, pending }: Removed): ReadonlyArray<string> =>
   )
 
 export const confirmRemoval = Effect.fnUntraced(function* <E, F>(
-  { isConfirmed, isDryRun }: { readonly isConfirmed: boolean; readonly isDryRun: boolean },
+  { isConfirmed, isDryRun }: PreviewFlags,
   preview: ApiCall<RemovalPreview, E>,
   remove: (confirm: string) => ApiCall<Removed, F>,
   notes: ReadonlyArray<string> = []
 ) {
-  const found = yield* ask(preview)
+  let found = yield* ask(preview)
   const isJson = yield* printsJson
   if (isDryRun || !isConfirmed || !isJson) yield* print(found, (one) => [...previewLines(one), ...notes])
   if (isDryRun) return
-  if (!isConfirmed) {
+  while (!isConfirmed) {
     if (!hasPerson() || isJson) return yield* wrongUsage("nothing was removed. Add --yes to go on.")
     const answer = yield* askLine(`This cannot be undone. Type ${plain(found.name)} to go on: `)
     if (answer !== found.name) return yield* Console.log("nothing was removed")
+    const present = yield* ask(preview)
+    if (!hasGrown(found.counts, present.counts)) break
+    found = present
+    yield* print(found, (one) => [costsHaveGrown, ...previewLines(one)])
   }
   yield* askAndPrint(remove(found.confirm), removedLines)
 })

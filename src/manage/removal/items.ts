@@ -1,4 +1,6 @@
 // The kinds of things that a removal counts and deletes. Every node has a copy of those that are shared.
+import { isMateriallyMore } from "../preview/Preview.ts"
+
 const shared = (noun: string) => ({ noun, isShared: true })
 const ofNodes = (noun: string) => ({ noun, isShared: false })
 
@@ -29,3 +31,7 @@ export const items = {
 export type Item = keyof typeof items
 
 export type Counts = Map<Item, number>
+
+/** True if a removal would now delete materially more of some kind than a person has confirmed. */
+export const hasGrown = (shown: Readonly<Record<string, number>>, present: Readonly<Record<string, number>>): boolean =>
+  Object.entries(present).some(([item, count]) => item !== "connections" && isMateriallyMore(count, shown[item] ?? 0))

@@ -5,6 +5,7 @@ import { alone } from "../combining.ts"
 import { changeOfOne, declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { pageFields, pageQuery, paging, tenantOfRow, tenantQuery } from "../pages.ts"
+import { deletionQuery, preview } from "../preview/api.ts"
 
 export const ListedRetained = Schema.Struct({
   topic: Schema.String,
@@ -53,7 +54,7 @@ export const RetainedMessage = Schema.Struct({
   ...shownPayloadFields
 })
 
-export const RetainedDeleted = Schema.Struct({ matching: Schema.Int, deleted: Schema.Int })
+export const RetainedDeleted = Schema.Struct({ matching: Schema.Int, deleted: Schema.Int, preview })
 
 export type ListedRetained = typeof ListedRetained.Type
 export type RetainedPage = typeof RetainedPage.Type
@@ -93,13 +94,13 @@ export const RetainedApi = group("retained", {
     combining: alone
   })),
   HttpApiEndpoint.delete("removeAll", "/", {
-    query: { ...filters, confirm: Schema.optional(Schema.FiniteFromString) },
+    query: { ...filters, confirm: Schema.optional(Schema.FiniteFromString), as_of: deletionQuery.as_of },
     success: RetainedDeleted,
     error: [Invalid, NotFound, Refused]
   }).pipe(declared({
     summary: "Delete all retained messages that match",
     description:
-      "Without confirm it only counts them. Send the request again with confirm=NUMBER to delete them. Nothing is deleted if the number has changed.",
+      "Without confirm it only counts them. Send the request again with confirm=NUMBER to delete them. Nothing is deleted if the number has changed. With the value as_of of the preview, it spares the messages that have come since, and fewer than NUMBER may match.",
     forTenants: "Only the tenant's topics.",
     combining: alone
   }))

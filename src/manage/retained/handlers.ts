@@ -14,6 +14,7 @@ import { isSystemTopic, validateTopicFilter } from "../../mqtt/Topic.ts"
 import { awaitBatch } from "../../store/whenCommitted.ts"
 import { Invalid, refuse, Refused } from "../errors.ts"
 import { shownPayload } from "../messages/messageFields.ts"
+import { deletionOf } from "../preview/asOf.ts"
 import { requireUnreserved, reservedTopics } from "../reservedTopics.ts"
 import { ownScope, type Scope, scopeOf, wholeBroker } from "../Scope.ts"
 import { changedNothing, changedOrNotFound, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
@@ -54,12 +55,27 @@ export const handlers: Handlers<
     yield* requireUnreserved(node, scope, "publish", topic)
     yield* changedOrNotFound(removeRetained(node, scope.topic(topic)), noMessage(topic))
   }),
-  removeAll: ({ query: { confirm, ...filter } }) =>
-    Effect.flatMap(scopeOf(node, filter), (scope) => removeAllRetained(node, { ...filter, scope }, confirm))
+  removeAll: Effect.fnUntraced(function* ({ query: { as_of, confirm, ...filter } }) {
+    const scope = yield* scopeOf(node, filter)
+    const dry_run = confirm === undefined ? "true" : "false"
+    const { isDryRun, mark, preview } = yield* deletionOf(node, { as_of, dry_run }, [node.scheduler.refresh()])
+    const counts = yield* removeAllRetained(
+      node,
+      { ...filter, scope, asOf: as_of === undefined ? undefined : mark[0] },
+      confirm
+    )
+    const count = isDryRun ? counts.matching : counts.deleted
+    return { ...counts, preview: preview({ effect: "deletes", of: "retained_messages", count, detail: "" }) }
+  })
 })
 
-/** `publisher` comes from `Scope.idOf`. */
-type Selection = RetainedFilter & { readonly publisher?: string; readonly scope?: Scope }
+interface Selection extends RetainedFilter {
+  /** It comes from `Scope.idOf`. */
+  readonly publisher?: string
+  readonly scope?: Scope
+  /** Only the messages that matched at this time of the broker's clock. */
+  readonly asOf?: number | undefined
+}
 
 const noMessage = (topic: string): string => `topic ${topic} has no retained message`
 
@@ -141,7 +157,7 @@ export const removeAllRetained = Effect.fnUntraced(
     const deleting = retainer.cursor(filter)
     const count = yield* runInSlices(node, () => countOf(counted, matches))
     if (confirm === undefined) return yield* Effect.as(changedNothing, { matching: count, deleted: 0 })
-    if (confirm !== count && confirm !== "any") {
+    if (confirm !== "any" && (query.asOf === undefined ? count !== confirm : count > confirm)) {
       return yield* refuse(`${count} messages match, not ${confirm}. Nothing was deleted. Confirm the present number.`)
     }
     let deleted = 0
@@ -186,13 +202,14 @@ const rowOf = (
 
 const matching = (node: Parts<"rules" | "scheduler">, filter: Selection, action: Action) => {
   const { max_age_seconds = Infinity, max_bytes = Infinity, min_age_seconds = 0, min_bytes = 0, qos } = filter
-  const now = node.scheduler.refresh()
-  const { scope = wholeBroker } = filter
+  const { asOf, scope = wholeBroker } = filter
+  const now = asOf ?? node.scheduler.refresh()
   const publisher = filter.publisher === undefined ? undefined : sessionIdOf(filter.publisher)
   const isReserved = reservedTopics(node, scope, action)
   return (message: Message): boolean => {
     const seconds = (now - message.receivedAt) / 1000
-    return message.payloadLength >= min_bytes && message.payloadLength <= max_bytes &&
+    return (asOf === undefined || seconds >= 0) && message.payloadLength >= min_bytes &&
+      message.payloadLength <= max_bytes &&
       (min_age_seconds === 0 || seconds >= min_age_seconds) && seconds <= max_age_seconds &&
       (qos === undefined || message.qos === qos) &&
       (publisher === undefined || message.publisher === publisher) && scope.hasTopic(message.topic) &&

@@ -4,9 +4,11 @@ import { HttpApiEndpoint } from "effect/http-api"
 import { sumOf } from "../../base/std/collections.ts"
 import { ClientDetails } from "../clients/api.ts"
 import { holder, merged, mergedPages, missing } from "../combining.ts"
-import { changeOfOne, declared, group } from "../endpoint.ts"
+import { declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { nodeField, pageFields, pageQuery, paging, tenantOfRow, tenantQuery } from "../pages.ts"
+import { aboutPreview, deletionQuery, preview, previewedChange, previewQuery } from "../preview/api.ts"
+import { jointPreview } from "../preview/Preview.ts"
 
 export const ListedSession = Schema.Struct({
   ...nodeField,
@@ -47,7 +49,8 @@ export const DeletionQuery = Schema.Struct({
   /** The beginning of the client ids. */
   prefix: Schema.optional(Schema.String),
   /** Required, so that a misspelled name deletes nothing. */
-  dry_run: Schema.Literals(["true", "false"])
+  dry_run: Schema.Literals(["true", "false"]),
+  as_of: deletionQuery.as_of
 })
 
 /** Counts the sessions that were deleted, or that a dry run would delete. `connected` counts those with a client. */
@@ -56,6 +59,7 @@ export const SessionsDeleted = Schema.Struct({
   sessions: Schema.Int,
   connected: Schema.Int,
   messages: Schema.Int,
+  preview,
   missing
 })
 
@@ -114,10 +118,14 @@ export const SessionsApi = group("sessions", {
       messages: sumOf(all, ({ messages }) => messages)
     }))
   })),
-  HttpApiEndpoint.delete("end", "/:clientId", { params, query: tenantQuery, ...changeOfOne }).pipe(declared({
+  HttpApiEndpoint.delete("end", "/:clientId", {
+    params,
+    ...previewedChange,
+    query: { ...tenantQuery, ...previewQuery }
+  }).pipe(declared({
     summary: "End a session",
     description:
-      "Deletes the session with its subscriptions and all messages that wait in it. Disconnects the client if it is connected. A will that waits is published.",
+      `Deletes the session with its subscriptions and all messages that wait in it. Disconnects the client if it is connected. A will that waits is published. ${aboutPreview}`,
     forTenants: "Only the tenant's sessions.",
     combining: holder
   })),
@@ -128,10 +136,11 @@ export const SessionsApi = group("sessions", {
   }).pipe(declared({
     summary: "End all sessions that match",
     description:
-      "Needs at least one filter, and a session must match all of them. dry_run=true only counts, and dry_run=false deletes. The deletion goes on if the request is cancelled.",
+      "Needs at least one filter, and a session must match all of them. dry_run=true only counts, and dry_run=false deletes. With the value as_of of a preview, it spares the sessions that have come to match since. The deletion goes on if the request is cancelled.",
     exampleQuery: { offline_for_seconds: "604800", dry_run: "true" },
     forTenants: "Only the tenant's sessions.",
-    combining: merged<SessionsDeleted>("members", (all) => ({
+    combining: merged<SessionsDeleted>("members", (all, byNode) => ({
+      preview: jointPreview(byNode),
       dry_run: all[0].dry_run,
       sessions: sumOf(all, ({ sessions }) => sessions),
       connected: sumOf(all, ({ connected }) => connected),

@@ -10,13 +10,13 @@ import {
   optional,
   optionalArgument,
   sortFlag,
-  switchFlag,
   tenantOfClient,
   textFlag
 } from "../../base/terminal/flags.ts"
 import { plain, timeText } from "../../base/terminal/render.ts"
 import { clientId, showClient, userFlag } from "../clients/ctl.ts"
-import { ask, askAndPrint, askForPage, inHelp, print, wrongUsage } from "../ctl/subcommand.ts"
+import { ask, askForPage, inHelp, print, wrongUsage } from "../ctl/subcommand.ts"
+import { costLines, previewAndChange, previewFlags, previewIn, withPreview, withResponse } from "../preview/ctl.ts"
 import type { SessionsDeleted } from "./api.ts"
 
 /** A number without a unit is refused, because "7" would be read as 7 ms. */
@@ -81,8 +81,8 @@ const remove = Command.make("delete", {
     "Only sessions of clients that are connected, or only of those that are away"
   ),
   tenant: tenantOfClient,
-  isDryRun: switchFlag("dry-run", "Only count the sessions that match the filters")
-}, ({ clientId, isDryRun, tenant, ...filter }) =>
+  ...previewFlags
+}, ({ clientId, isConfirmed, isDryRun, tenant, ...filter }) =>
   Effect.gen(function* () {
     const values = [clientId, ...Object.values(filter)]
     if (values.includes("")) return yield* wrongUsage("<client-id>, --user or --prefix is empty")
@@ -90,12 +90,19 @@ const remove = Command.make("delete", {
       return yield* wrongUsage("name either one client id, or filters such as --offline-for 7d.")
     }
     if (clientId === undefined) {
-      const query = { ...filter, tenant, dry_run: isDryRun ? "true" : "false" } as const
-      return yield* askAndPrint((api) => api.sessions.endAll({ query }), deletedLines)
+      const deleted = yield* withPreview({ isConfirmed, isDryRun }, ({ as_of, dry_run }) =>
+        ask((api) =>
+          api.sessions.endAll({ query: { ...filter, tenant, as_of, dry_run: dry_run ?? "false" } })
+        ))
+      return yield* print(deleted, deletedLines)
     }
-    if (isDryRun) return yield* wrongUsage("--dry-run needs filters. `emqttd ctl sessions show` shows one session.")
-    yield* ask((api) => api.sessions.end({ params: { clientId }, query: { tenant } }))
-    yield* print({ deleted: clientId }, () => [`deleted: ${plain(clientId)}`])
+    const done = yield* previewAndChange({ isConfirmed, isDryRun }, ({ confirm, dry_run }) =>
+      ask((api) =>
+        previewIn(api.sessions.end({ params: { clientId }, query: { tenant, confirm, dry_run }, ...withResponse }))
+      ))
+    if (done) {
+      yield* print({ deleted: clientId, ...done }, () => [`deleted: ${plain(clientId)}`, ...costLines(done)])
+    }
   })).pipe(
     Command.withDescription(
       "End one session, or all that match the filters. Subscriptions and waiting messages are deleted, the will is published, and the client is disconnected."

@@ -7,15 +7,29 @@ import { shownId } from "../../config/sessionIds.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { secondsOf, showClient } from "../clients/handlers.ts"
 import { Invalid, type NotFound, refuse, type Refused } from "../errors.ts"
+import type { Cost, Preview } from "../preview/api.ts"
+import { deletionOf } from "../preview/asOf.ts"
+import { exceeds, previewOf } from "../preview/Preview.ts"
+import { previewed } from "../preview/previewChange.ts"
 import { type Scope, scopeOf } from "../Scope.ts"
 import { changedNothing, commitChange, type Handlers, orNotFound } from "../server/Handlers.ts"
 import { type Parts, runInSlices } from "../server/NodeParts.ts"
 import { pageResponse } from "../server/pageResponse.ts"
-import type { DeletionQuery, ListedSession, SessionsApi } from "./api.ts"
+import type { DeletionQuery, ListedSession, SessionsApi, SessionsDeleted } from "./api.ts"
 import { assignSessions } from "./assignSessions.ts"
 import { SessionSteps } from "./SessionSteps.ts"
 
-type Needs = Parts<"auditLog" | "builtIn" | "journal" | "listeners" | "log" | "scheduler" | "sessions" | "trafficWatch">
+type Needs = Parts<
+  | "auditLog"
+  | "builtIn"
+  | "currentSettings"
+  | "journal"
+  | "listeners"
+  | "log"
+  | "scheduler"
+  | "sessions"
+  | "trafficWatch"
+>
 
 export const handlers: Handlers<typeof SessionsApi, Needs> = (node) => ({
   list: Effect.fnUntraced(function* ({ query }) {
@@ -39,15 +53,23 @@ export const handlers: Handlers<typeof SessionsApi, Needs> = (node) => ({
   end: Effect.fnUntraced(function* ({ params: { clientId }, query }) {
     const id = (yield* scopeOf(node, query)).idOf(clientId)
     const session = yield* findSession(node, id)
-    const batch = yield* askSession<number>((respond) => {
-      session.command({ _tag: "Step", run: () => respond(endInStore(session)) })
+    const previewNow = () =>
+      previewOf(costsOfEnding({ sessions: 1, connected: Number(isConnected(session)), messages: session.pending }))
+    if (query.dry_run === "true") return yield* previewed(query, previewNow(), Effect.void)
+    // No message can come between the count and the end.
+    const { batch, preview } = yield* askSession<{ batch?: number; preview: Preview }>((respond) =>
       session.command({
-        _tag: "End",
-        reasonCode: ReasonCode.AdministrativeAction,
-        reason: endedByAdministrator
+        _tag: "Step",
+        run: () => {
+          const preview = previewNow()
+          if (query.confirm !== undefined && exceeds(preview, query.confirm)) return respond({ preview })
+          respond({ batch: endInStore(session), preview })
+          session.terminate(ReasonCode.AdministrativeAction, endedByAdministrator)
+        }
       })
-    })
-    yield* commitChange(node, "session ended by the administrator", { client_id: id }, batch)
+    )
+    const fields = { client_id: id, messages: preview.deletes }
+    return yield* previewed(query, preview, commitChange(node, "session ended by the administrator", fields, batch))
   }),
   assign: ({ payload, query }) =>
     Effect.uninterruptible(Effect.flatMap(scopeOf(node, query), (scope) => assignSessions(node, scope, payload))),
@@ -57,40 +79,54 @@ export const handlers: Handlers<typeof SessionsApi, Needs> = (node) => ({
 
 const endedByAdministrator = "ended by the administrator"
 
-type Filter = Omit<DeletionQuery, "dry_run">
+const costsOfEnding = (ended: Pick<SessionsDeleted, "connected" | "messages" | "sessions">): ReadonlyArray<Cost> => [
+  { effect: "deletes", of: "sessions", count: ended.sessions, detail: "with all subscriptions" },
+  { effect: "deletes", of: "queued_messages", count: ended.messages, detail: "that are still to be delivered" },
+  { effect: "disconnects", of: "clients", count: ended.connected, detail: "" }
+]
 
-const matching = ({ scheduler }: Parts<"scheduler">, filter: Filter) => {
+type Filter = Omit<DeletionQuery, "as_of" | "dry_run">
+
+/** With `asOf`, a session does not match if its client has come or gone since that time. */
+const matching = ({ scheduler }: Parts<"scheduler">, filter: Filter, asOf?: number) => {
   const { connected, offline_for_seconds, prefix = "", user_name } = filter
-  const leftBy = offline_for_seconds === undefined ? undefined : scheduler.refresh() - offline_for_seconds * 1000
+  const leftBy = offline_for_seconds === undefined
+    ? undefined
+    : (asOf ?? scheduler.refresh()) - offline_for_seconds * 1000
   return (session: Session): boolean =>
     !session.isFinished &&
+    (asOf === undefined || (session.client?.connectedAt ?? session.leftAt) <= asOf) &&
     (connected === undefined || isConnected(session) === (connected === "true")) &&
     (user_name === undefined || session.userName === user_name) &&
     (leftBy === undefined || (session.usage.connections === 0 && session.leftAt <= leftBy)) &&
     (prefix === "" || shownId(session.clientId).startsWith(prefix))
 }
 
-const endMatching = Effect.fnUntraced(function* (node: Needs, { dry_run, ...filter }: DeletionQuery) {
+const endMatching = Effect.fnUntraced(function* (node: Needs, { as_of, dry_run, ...filter }: DeletionQuery) {
   const { connected, offline_for_seconds, prefix = "", user_name } = filter
   if (prefix === "" && [connected, offline_for_seconds, user_name].every((value) => value === undefined)) {
     return yield* new Invalid({ message: "expected a filter: offline_for_seconds, user_name, prefix or connected" })
   }
-  const isDryRun = dry_run === "true"
+  const { isDryRun, mark: [asOf], preview } = yield* deletionOf(node, { as_of, dry_run }, [node.scheduler.refresh()])
   const scope = yield* scopeOf(node, filter)
-  const ended = yield* endEach(node, scope, filter, isDryRun)
+  const ended = yield* endEach(node, scope, matching(node, filter, asOf), isDryRun)
   const fields = { ...filter, sessions: ended.sessions, messages: ended.messages }
   yield* isDryRun || ended.sessions === 0
     ? changedNothing
     : commitChange(node, "sessions ended by the administrator", fields)
-  return { dry_run: isDryRun, ...ended }
+  return { dry_run: isDryRun, ...ended, preview: preview(...costsOfEnding(ended)) }
 })
 
 /** The cost of one step (otp/inSlices.ts). */
 const cost = { look: 1, end: 40 }
 
 const endEach = Effect.fnUntraced(
-  function* (node: Parts<"scheduler" | "sessions">, scope: Scope, filter: Filter, isDryRun: boolean) {
-    const matches = matching(node, filter)
+  function* (
+    node: Parts<"scheduler" | "sessions">,
+    scope: Scope,
+    matches: (session: Session) => boolean,
+    isDryRun: boolean
+  ) {
     // A leaving or outdated session holds messages for a client that has connected to another node.
     const isDue = (session: Session) => matches(session) && !session.isLeaving && session.inCluster?.isOutdated !== true
     const ended = { sessions: 0, connected: 0, messages: 0 }

@@ -7,6 +7,8 @@ import { type All, gathered, joinByName, merged, Missing, missing } from "../com
 import { declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { MessageProperties } from "../messages/api.ts"
+import { aboutDeletion, deletionQuery, preview } from "../preview/api.ts"
+import { jointPreview } from "../preview/Preview.ts"
 
 const content = {
   messages: Schema.Int,
@@ -153,7 +155,7 @@ export const ChartQuery = Schema.Struct({
   intervals: Schema.optional(Schema.FiniteFromString)
 })
 
-export const StreamCleared = Schema.Struct({ deleted: Schema.Int, missing })
+export const StreamCleared = Schema.Struct({ deleted: Schema.Int, preview, missing })
 
 export type StreamCleared = typeof StreamCleared.Type
 export type StreamPart = typeof StreamPart.Type
@@ -248,12 +250,20 @@ export const StreamsApi = group("streams", {
       combining: gathered
     })
   ),
-  HttpApiEndpoint.delete("clear", "/:name/messages", { params, success: StreamCleared, error: [NotFound, Refused] })
+  HttpApiEndpoint.delete("clear", "/:name/messages", {
+    params,
+    query: deletionQuery,
+    success: StreamCleared,
+    error: [Invalid, NotFound, Refused]
+  })
     .pipe(declared({
       summary: "Delete the messages of a stream",
       description:
-        "Each node deletes the messages that it keeps, and the stream goes on with new ones. Readers that are behind are told. A node in missing keeps its messages.",
+        `Each node deletes the messages that it keeps, and the stream goes on with new ones. Readers that are behind are told. A node in missing keeps its messages. ${aboutDeletion}`,
       forTenants: "A tenant deletes only its own history.",
-      combining: merged<StreamCleared>("members", (all) => ({ deleted: sumOf(all, ({ deleted }) => deleted) }))
+      combining: merged<StreamCleared>(
+        "members",
+        (all, byNode) => ({ deleted: sumOf(all, ({ deleted }) => deleted), preview: jointPreview(byNode) })
+      )
     }))
 ])

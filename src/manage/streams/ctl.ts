@@ -17,6 +17,7 @@ import { aligned, bytesText, plain, spanText, timeText } from "../../base/termin
 import { lossText } from "../../broker/stream/reading/LogSource.ts"
 import type { Missing } from "../combining.ts"
 import { ask, askAndPrint, inHelp, print } from "../ctl/subcommand.ts"
+import { previewAndChange, previewFlags } from "../preview/ctl.ts"
 import type { Chart, KeptMessage, ListedStream, MessagesPage, StreamPart, StreamsList } from "./api.ts"
 import { EmptyColumns } from "./EmptyColumns.ts"
 
@@ -207,8 +208,14 @@ const chart = Command.make("chart", {
 
 const clear = Command.make(
   "clear",
-  { name },
-  (params) => askAndPrint((api) => api.streams.clear({ params }), ({ deleted }) => [`deleted messages: ${deleted}`])
+  { name, ...previewFlags },
+  Effect.fnUntraced(function* ({ name, ...flags }) {
+    const done = yield* previewAndChange(
+      flags,
+      ({ as_of, dry_run }) => ask((api) => api.streams.clear({ params: { name }, query: { as_of, dry_run } }))
+    )
+    if (done) yield* print(done, () => [`deleted messages: ${done.deleted}`])
+  })
 ).pipe(
   Command.withDescription("Delete all messages of a stream. It goes on with new ones"),
   Command.withShortDescription("Delete all messages of a stream")

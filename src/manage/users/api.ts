@@ -4,9 +4,10 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { alone, anyone, everyone } from "../combining.ts"
-import { changeByName, changeOfOne, declared, group } from "../endpoint.ts"
+import { changeByName, declared, group } from "../endpoint.ts"
 import { NotFound, Refused } from "../errors.ts"
 import { tenantQuery } from "../pages.ts"
+import { aboutPreview, previewedChange, previewQuery } from "../preview/api.ts"
 
 export const KeptUser = Schema.Struct({
   name: Schema.String,
@@ -49,7 +50,7 @@ const kicks = (body: unknown): boolean =>
 
 /** Says whether the clients of the user are disconnected, whatever `authentication.when_revoked` is. */
 const kick = Schema.optional(Schema.Literals(["true", "false"]))
-const withKick = anyone(({ query }) => query.get("kick") === "true")
+const withKick = anyone(({ query }) => query.get("kick") === "true" && query.get("dry_run") !== "true")
 
 const ofTenant = "Only the tenant's users."
 const newOfTenant = "The user belongs to the tenant, up to tenants.max_users, and without own_topics."
@@ -99,11 +100,12 @@ export const UsersApi = group("users", {
       disabled: Schema.optional(Schema.Boolean),
       client_id: Schema.optional(Schema.NullOr(Schema.String))
     }).annotate({ examples: [{ disabled: true }] }),
-    ...changeByName
+    params: changeByName.params,
+    ...previewedChange
   }).pipe(declared({
     summary: "Disable a user, or bind it to a client id",
     description:
-      "A missing field keeps its value, and a client_id of null allows every client id again. Clients that may no longer connect are disconnected.",
+      `A missing field keeps its value, and a client_id of null allows every client id again. Clients that may no longer connect are disconnected. ${aboutPreview}`,
     forTenants: ofTenant,
     combining: alone
   })),
@@ -134,14 +136,21 @@ export const UsersApi = group("users", {
       combining: everyone("members")
     })
   ),
-  HttpApiEndpoint.delete("remove", "/:name", { query: { kick }, ...changeByName }).pipe(declared({
+  HttpApiEndpoint.delete("remove", "/:name", {
+    params: changeByName.params,
+    ...previewedChange,
+    query: { kick, ...previewQuery }
+  }).pipe(declared({
     summary: "Delete a user",
     description:
-      `Its clients are disconnected on all nodes, unless kick is false or authentication.when_revoked is "keep" and kick is missing. Its sessions and messages stay; /api/v1/user-removal counts and deletes them. A later user of this name gets the sessions only through /api/v1/sessions/assign.`,
+      `Its clients are disconnected on all nodes, unless kick is false or authentication.when_revoked is "keep" and kick is missing. Its sessions and messages stay; /api/v1/user-removal counts and deletes them. A later user of this name gets the sessions only through /api/v1/sessions/assign. ${aboutPreview}`,
     forTenants: ofTenant,
     combining: withKick
   })),
-  HttpApiEndpoint.delete("removeByQuery", "/", { query: { name: Schema.String, kick }, ...changeOfOne }).pipe(declared({
+  HttpApiEndpoint.delete("removeByQuery", "/", {
+    ...previewedChange,
+    query: { name: Schema.String, kick, ...previewQuery }
+  }).pipe(declared({
     summary: "Delete a user that the query names",
     description: `Use it for the names "." and "..", which do not fit into a path.`,
     forTenants: ofTenant,

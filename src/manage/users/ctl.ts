@@ -14,7 +14,8 @@ import { parseName } from "../../config/tenantNames.ts"
 import { enableCommand, enableFlag, offerActivation } from "../activation/ctl.ts"
 import { ask, askAndPrint, askSecret, inHelp, nodeClient, print, wrongUsage } from "../ctl/subcommand.ts"
 import { declareIf, leakedFlag, stoppedLines } from "../leaks/ctl.ts"
-import { confirmRemoval, countRows, removalFlags } from "../removal/ctlConfirm.ts"
+import { costLines, previewAndChange, previewFlags, previewIn, withResponse } from "../preview/ctl.ts"
+import { confirmRemoval, countRows } from "../removal/ctlConfirm.ts"
 import { toEnableAll, toEnableOne } from "./advice.ts"
 import type { UsersPage, UsersToGenerate, UserWithPassword } from "./api.ts"
 import { maxGeneratedUsers } from "./maxGeneratedUsers.ts"
@@ -163,31 +164,43 @@ const changeFlags = {
   name,
   disabled: choiceFlag("disabled", ["yes", "no"], "Refuse the clients of this user, or let them in again"),
   clientId: textFlag("client-id", "ID", "Allow only this client id"),
-  anyClientId: switchFlag("any-client-id", "Allow every client id again")
+  anyClientId: switchFlag("any-client-id", "Allow every client id again"),
+  ...previewFlags
 }
 
-const set = Command.make("set", changeFlags, ({ anyClientId, clientId, disabled, name }) =>
-  Effect.gen(function* () {
-    if (anyClientId && clientId !== undefined) return yield* wrongUsage("give --client-id or --any-client-id, not both")
-    if (!anyClientId && (clientId ?? disabled) === undefined) {
-      return yield* exitWith(ExitCode.Usage, ["emqttd: give --disabled, --client-id or --any-client-id", toEnableAll])
-    }
-    // A field that is undefined would be sent as null, which ends the binding.
-    const binding = anyClientId ? { client_id: null } : clientId === undefined ? {} : { client_id: clientId }
-    const payload = { disabled: disabled && disabled === "yes", ...binding }
-    yield* ask((api) => api.users.change({ params: { name }, payload }))
-    yield* print({ changed: name }, () => [`changed: ${plain(name)}`])
-  })).pipe(
-    Command.withDescription(
-      `Disable or re-enable one user, or bind it to one client id. Clients that may no longer connect are disconnected. ${toEnableAll}`
-    ),
-    Command.withShortDescription("Disable or re-enable one user, or bind it to one client id"),
-    Command.withExamples([
-      { command: "emqttd ctl users set meter-17 --disabled yes" },
-      { command: "emqttd ctl users set meter-17 --disabled no", description: "Let a disabled user in again" },
-      { command: "emqttd ctl users set meter-17 --client-id meter-17" }
-    ])
-  )
+const set = Command.make(
+  "set",
+  changeFlags,
+  ({ anyClientId, clientId, disabled, name, ...flags }) =>
+    Effect.gen(function* () {
+      if (anyClientId && clientId !== undefined) {
+        return yield* wrongUsage("give --client-id or --any-client-id, not both")
+      }
+      if (!anyClientId && (clientId ?? disabled) === undefined) {
+        return yield* exitWith(ExitCode.Usage, ["emqttd: give --disabled, --client-id or --any-client-id", toEnableAll])
+      }
+      // A field that is undefined would be sent as null, which ends the binding.
+      const binding = anyClientId ? { client_id: null } : clientId === undefined ? {} : { client_id: clientId }
+      const payload = { disabled: disabled && disabled === "yes", ...binding }
+      const done = yield* previewAndChange(flags, ({ confirm, dry_run }) =>
+        ask((api) =>
+          previewIn(api.users.change({ params: { name }, payload, query: { confirm, dry_run }, ...withResponse }))
+        ))
+      if (done) {
+        yield* print({ changed: name, ...done }, () => [`changed: ${plain(name)}`, ...costLines(done)])
+      }
+    })
+).pipe(
+  Command.withDescription(
+    `Disable or re-enable one user, or bind it to one client id. Clients that may no longer connect are disconnected. ${toEnableAll}`
+  ),
+  Command.withShortDescription("Disable or re-enable one user, or bind it to one client id"),
+  Command.withExamples([
+    { command: "emqttd ctl users set meter-17 --disabled yes" },
+    { command: "emqttd ctl users set meter-17 --disabled no", description: "Let a disabled user in again" },
+    { command: "emqttd ctl users set meter-17 --client-id meter-17" }
+  ])
+)
 
 /** The user is deleted already, so a failed count must not fail the command. */
 const reportLeftovers = Effect.fnUntraced(function* (name: string) {
@@ -207,7 +220,7 @@ const purge = switchFlag("purge", "Also delete its sessions, wills, retained and
 
 const remove = Command.make(
   "delete",
-  { name, kick: kickAnyway, leaked: leakedFlag, purge, ...removalFlags },
+  { name, kick: kickAnyway, leaked: leakedFlag, purge, ...previewFlags },
   ({ kick, leaked, name, purge, ...flags }) =>
     Effect.gen(function* () {
       if (purge) {
@@ -217,16 +230,24 @@ const remove = Command.make(
           (confirm) => (api) => api.removal.removeUser({ query: { name, confirm } })
         )
       }
-      if (flags.isDryRun) return yield* wrongUsage("--dry-run needs --purge")
       // A kick would publish the wills before the leak is declared.
-      const query = { kick: leaked ? "false" : kick ? "true" : undefined } as const
-      yield* ask((api) =>
-        isDotName(name)
-          ? api.users.removeByQuery({ query: { ...query, name } })
-          : api.users.remove({ params: { name }, query })
-      )
+      const kicking = { kick: leaked ? "false" : kick ? "true" : undefined } as const
+      const done = yield* previewAndChange(flags, ({ confirm, dry_run }) => {
+        const query = { ...kicking, confirm, dry_run }
+        return ask((api) =>
+          previewIn(
+            isDotName(name)
+              ? api.users.removeByQuery({ query: { ...query, name }, ...withResponse })
+              : api.users.remove({ params: { name }, query, ...withResponse })
+          )
+        )
+      })
+      if (done === undefined) return
       const stopped = yield* declareIf(leaked, "user", name, true)
-      yield* print({ deleted: name, stopped }, () => [`deleted: ${plain(name)}`, ...stoppedLines(stopped)])
+      yield* print(
+        { deleted: name, stopped, ...done },
+        () => [`deleted: ${plain(name)}`, ...costLines(done), ...stoppedLines(stopped)]
+      )
       // The search reads all sessions and retained messages, which a script must not pay for each user.
       if (hasPerson()) yield* reportLeftovers(name)
     })

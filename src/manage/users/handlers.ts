@@ -3,7 +3,7 @@ import { Effect } from "effect"
 import { generatePassword } from "../../access/authentication/passwords/generatePassword.ts"
 import { makeUser, type NewPassword, userError } from "../../access/users/makeUser.ts"
 import { newNameError } from "../../access/users/nameError.ts"
-import { isStoredLogin, type User } from "../../access/users/User.ts"
+import { isClientOfUser, type User } from "../../access/users/User.ts"
 import { InputError } from "../../base/std/InputError.ts"
 import { parseName, qualifiedUserName, tenantNameOf } from "../../config/tenantNames.ts"
 import { hasMoreBytes } from "../../mqtt/Topic.ts"
@@ -12,6 +12,9 @@ import { disconnectClients } from "../clients/handlers.ts"
 import { requireVersion } from "../cluster/requireVersion.ts"
 import { asRefused, noTenant, refuse, Refused } from "../errors.ts"
 import { withinLimit } from "../pages.ts"
+import type { PreviewQuery } from "../preview/api.ts"
+import { previewOf } from "../preview/Preview.ts"
+import { previewChange, previewed, type PreviewingNode } from "../preview/previewChange.ts"
 import { ownScope, type Scope, scopeOf, tenantField, wholeBroker } from "../Scope.ts"
 import {
   auditInBulk,
@@ -20,6 +23,7 @@ import {
   commitChange,
   type Handlers,
   logChange,
+  orNotFound,
   requireWritable
 } from "../server/Handlers.ts"
 import type { Parts } from "../server/NodeParts.ts"
@@ -43,7 +47,7 @@ type Needs = Parts<
   | "scheduler"
 >
 
-export const handlers: Handlers<typeof UsersApi, Needs> = (node) => {
+export const handlers: Handlers<typeof UsersApi, Needs & PreviewingNode> = (node) => {
   /** Runs a change of the stored user that the principal means. To a tenant, the users of others do not exist. */
   const ofUser = <E>(given: string, change: (name: string, scope: Scope) => Effect.Effect<boolean, E>) =>
     Effect.flatMap(ownScope, (scope) => {
@@ -52,8 +56,21 @@ export const handlers: Handlers<typeof UsersApi, Needs> = (node) => {
       const isForeign = user !== undefined && !scope.includes(user.tenant)
       return Effect.as(changedOrNotFound(isForeign ? Effect.succeed(false) : change(name, scope), noUser(given)), name)
     })
-  const remove = (given: string, kick: "true" | "false" | undefined) =>
-    Effect.asVoid(ofUser(given, (name, scope) => removeUser(node, name, kick && kick === "true", scope)))
+  const find = Effect.fnUntraced(function* (given: string) {
+    const scope = yield* ownScope
+    const user = node.builtIn.users.find(scope.qualified(given))
+    return { scope: scope.tenant, user: scope.includes(user?.tenant) ? user : undefined }
+  })
+  const remove = Effect.fnUntraced(function* (given: string, query: PreviewQuery & { kick?: string | undefined }) {
+    const kick = query.kick === undefined ? undefined : query.kick === "true"
+    const { scope, user } = yield* find(given)
+    if (query.dry_run === "true") yield* orNotFound(user, noUser(given))
+    const disconnects = kick ?? node.currentSettings.authentication.whenRevoked !== "keep"
+    const preview = user === undefined
+      ? previewOf([])
+      : yield* previewChange(node, { scope, deletedUser: { name: user.name, disconnects } })
+    return yield* previewed(query, preview, ofUser(given, (name, scope) => removeUser(node, name, kick, scope)))
+  })
   /** Gives the new users of a tenant's principal its tenant. */
   const confined = Effect.fnUntraced(function* <A extends NewUser | UsersToGenerate>(wanted: A) {
     if (!(yield* ownScope).isConfined) return wanted
@@ -77,8 +94,16 @@ export const handlers: Handlers<typeof UsersApi, Needs> = (node) => {
     generate: ({ payload }) =>
       Effect.flatMap(confined(payload), (wanted) => auditInBulk(node, generateUsers(node, wanted))),
     add: ({ payload }) => Effect.flatMap(confined(payload), (wanted) => addUser(node, wanted)),
-    change: ({ params, payload: { client_id: clientId, disabled: isDisabled } }) =>
-      Effect.asVoid(ofUser(params.name, (name) => changeUser(node, name, { clientId, isDisabled }))),
+    change: Effect.fnUntraced(function* ({ params, payload: { client_id: clientId, disabled: isDisabled }, query }) {
+      const { scope, user } = yield* find(params.name)
+      const before = yield* orNotFound(user, noUser(params.name))
+      const error = typeof clientId === "string" ? bindingError(node, before.name, clientId) : undefined
+      if (error !== undefined) return yield* refuse(error)
+      const change = { clientId, isDisabled }
+      const users = [{ name: before.name, ...restrictionsAfter(before, change) }]
+      const preview = yield* previewChange(node, { scope, users })
+      return yield* previewed(query, preview, ofUser(params.name, (name) => changeUser(node, name, change)))
+    }),
     password: ({ params, payload: { kick, password } }) =>
       Effect.asVoid(ofUser(params.name, (name, scope) => changeUser(node, name, { password }, kick, scope))),
     generatePassword: ({ params }) => {
@@ -94,8 +119,8 @@ export const handlers: Handlers<typeof UsersApi, Needs> = (node) => {
         sent_away: disconnectUser(node, scope, name)
       })
     }),
-    remove: ({ params, query }) => remove(params.name, query.kick),
-    removeByQuery: ({ query }) => remove(query.name, query.kick)
+    remove: ({ params, query }) => remove(params.name, query),
+    removeByQuery: ({ query }) => remove(query.name, query)
   }
 }
 
@@ -212,6 +237,11 @@ interface UserChange {
   readonly clientId?: string | null | undefined
 }
 
+const restrictionsAfter = (before: User, { clientId, isDisabled }: UserChange) => ({
+  isDisabled: isDisabled ?? before.isDisabled,
+  clientId: clientId === null ? undefined : clientId ?? before.clientId
+})
+
 /** Says why the user cannot be bound to this client id. */
 export const bindingError = ({ builtIn }: Parts<"builtIn">, name: string, clientId: string): string | undefined => {
   const { auth_users, connection } = builtIn.settings()
@@ -244,8 +274,7 @@ export const changeUser = Effect.fnUntraced(
       ...before,
       ...fresh,
       superuser: superuser ?? before.superuser,
-      isDisabled: isDisabled ?? before.isDisabled,
-      clientId: clientId === null ? undefined : clientId ?? before.clientId
+      ...restrictionsAfter(before, change)
     }
     // A tenant above its share can still disable a user and change a password.
     const refusal = typeof clientId === "string" ? refusalOf(user.tenant, [users, [user]]) : undefined
@@ -311,11 +340,6 @@ export const hashed = (
 
 /** Returns how many clients were disconnected. */
 const disconnectUser = (node: Parts<"builtIn" | "listeners">, scope: Scope, name: string): number => {
-  const byClientId = node.builtIn.settings().auth_users.key === "client_id"
-  return disconnectClients(
-    node,
-    ({ clientId, subject: { by = "", tenant, userName } }) =>
-      scope.includes(tenant) &&
-      (byClientId && (tenant === undefined || isStoredLogin(by)) ? clientId : userName) === name
-  )
+  const { key } = node.builtIn.settings().auth_users
+  return disconnectClients(node, ({ subject }) => scope.includes(subject.tenant) && isClientOfUser(subject, name, key))
 }

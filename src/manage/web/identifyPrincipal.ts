@@ -29,7 +29,7 @@ import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { callerIsTold, insecureSetup } from "../../metrics/generalAlerts.ts"
 import { type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
-import { inTenant, type Principal, refusalOfTenant } from "../Principal.ts"
+import { httpClientId, inTenant, type Principal, refusalOfTenant } from "../Principal.ts"
 import type { Parts } from "../server/NodeParts.ts"
 import { basicCredentials, bearerToken, type KnownPrincipals, type KnownPrincipalsParts } from "./KnownPrincipals.ts"
 import { hasTokenOf, loginsOf, refuseCookie } from "./loginCookie.ts"
@@ -195,9 +195,6 @@ const withAdvice = (message: string, parts: IdentifyParts, hasUsers = usersMayCa
     { "www-authenticate": `Basic realm="emqttd", charset="UTF-8"` }
   )
 }
-
-/** The client id of a principal in access rules and in the log. */
-const httpClientId = (name: string): string => `http:${name}`
 
 /** Nobody can guess a token, so a refused one does not count as a wrong password. */
 const principalWithToken = async (

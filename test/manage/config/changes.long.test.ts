@@ -89,12 +89,12 @@ describe("a change", () => {
       state: "would_apply",
       closes: ["b"],
       disconnects: 2,
-      effects: [
-        "closes listener b, disconnects 1 client",
-        "changes access.anonymous",
-        "disconnects 1 client that may not connect any more"
-      ]
+      effects: ["closes listener b", "changes access.anonymous"]
     })
+    assert.deepStrictEqual(body.preview.costs.map(({ text }) => text), [
+      "disconnects 1 client of listener b",
+      "disconnects 1 client that may not connect any more"
+    ])
     assert.strictEqual(revision(), before)
     await Promise.all([onB.ping(), anonymous.ping()])
 

@@ -20,26 +20,29 @@ it("a dry run counts the messages that a change deletes", async () => {
   const absent = await node.durable("absent")
   await absent.subscribe("t/#", 1)
   await absent.disconnect()
+  const old = await node.connect(4, { clientId: "old", clean: false })
+  await old.subscribe("t/1", 1)
+  await old.disconnect()
   const publisher = await node.connect(5)
   for (const topic of ["t/1", "t/2", "t/3"]) {
     await publisher.publish(topic, "x".repeat(400_000), { qos: 1, retain: true })
   }
   const effects = async (change: object) =>
-    (await patch(node, { ...change, dry_run: true })).body.nodes[0].effects.join("\n")
+    (await patch(node, { ...change, dry_run: true })).body.preview.costs.map(({ text }) => text).join("\n")
 
   expect(await effects({ set: { "streams.s.max_age": "1h", "retain.expiry": "1h", "queue.capacity": 3 } }))
     .not.toMatch(/message/)
-  expect(await effects({ set: { "streams.s.max_bytes": "1MiB" } })).toMatch(/deletes up to 1 message .* stream s/)
-  expect(await effects({ unset: ["streams.s"] })).toMatch(/3 messages \(1.1 MiB\) of stream s are deleted/)
-  expect(await effects({ unset: ["bridges.b"] })).toMatch(/keeps 3 messages .* bridge b until it returns/)
-  expect(await effects({ set: { "bridges.b.topics": [{ filter: "u" }] } })).not.toMatch(/deletes/)
-  expect(await effects({ set: { "bridges.b.topics": [{ filter: "t/#", max_age: "1s" }] } }))
-    .toMatch(/deletes up to 3 .* bridge b/)
-  expect(await effects({ unset: ["message_rules.r"] })).toMatch(/keeps 3 messages .* message rule r/)
-  expect(await effects({ set: { "queue.capacity": 2 } })).toMatch(/leaves 1 queue with 3 messages/)
+  expect(await effects({ set: { "streams.s.max_bytes": "1MiB" } })).toMatch(/^deletes 1 message .* stream s$/)
+  expect(await effects({ unset: ["streams.s"] })).toMatch(/may delete 3 messages \(1.1 MiB\) of stream s as they/)
+  expect(await effects({ unset: ["bridges.b"] })).toMatch(/may delete 3 messages .* bridge b after 7 days/)
+  expect(await effects({ set: { "bridges.b.topics": [{ filter: "u" }] } })).toMatch(/may delete 3 .* bridge b/)
+  expect(await effects({ unset: ["message_rules.r"] })).toMatch(/may delete 3 messages .* message rule r/)
+  expect(await effects({ set: { "queue.capacity": 2 } })).toMatch(/may delete 3 messages .* in queues above/)
+  expect(await effects({ set: { "session.persistent_expiry": "1h" } }))
+    .toMatch(/^may delete 1 session whose clients stay away for another 1h\nmay delete 1 message /)
   await expect.poll(() => effects({ set: { "streams.s.max_age": "1s", "retain.expiry": "1s" } }), {
     interval: 400,
     timeout: 30_000
   })
-    .toMatch(/deletes 3 messages .* stream s\ndeletes at least 3 retained messages/)
+    .toMatch(/deletes 3 messages .* stream s\nmay delete 3 retained messages/)
 })

@@ -90,7 +90,7 @@ describe("stored settings", () => {
     const client = await (await TestClient.open(port, 5)).connect({ clientId: "stays" })
     writeSettings("enabled = false")
     const tried = await emqttd("ctl", "reload", "--dry-run")
-    assert.match(tried.stdout, /: closes listener tcp, disconnects 1 client\n$/)
+    assert.match(tried.stdout, /: closes listener tcp\ndisconnects 1 client of listener tcp\n$/)
     await client.ping()
     client.drop()
   })

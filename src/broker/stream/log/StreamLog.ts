@@ -61,7 +61,7 @@ export const keptAt = ({ behind, lastTime }: Span): number => lastTime - behind
 const isSameTiming = (one: Timing, other: Timing): boolean =>
   Math.abs(one.behind - other.behind) < clockStepMillis && one.isDated === other.isDated
 
-const messagesIn = ({ blocks, end, first }: Segment): number => blocks === 0 ? 0 : end - first
+export const messagesIn = ({ blocks, end, first }: Segment): number => blocks === 0 ? 0 : end - first
 
 export class StreamLog {
   readonly id: string

@@ -64,7 +64,7 @@ export class BackupSchedule {
     readonly loaded: () => LoadedSettings
   }
   private readonly store: { readonly engine: Engine | undefined; readonly journal: Journal }
-  private readonly catalog: BackupCatalog
+  readonly catalog: BackupCatalog
   private failure: BackupStatus["failure"]
   /** Why the file of the catalog lacks a backup. */
   private unsaved: BackupStatus["failure"]

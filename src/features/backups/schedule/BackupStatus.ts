@@ -14,4 +14,6 @@ export interface BackupStatus {
 export class ScheduledBackups extends Context.Service<ScheduledBackups, {
   /** Returns undefined if the node is meant to have no schedule. */
   readonly status: () => BackupStatus | undefined
+  /** The number of backups that this node has written to the directory, and not deleted. */
+  readonly countIn: (directory: string) => number
 }>()("emqttd/ScheduledBackups") {}

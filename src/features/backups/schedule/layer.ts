@@ -40,7 +40,8 @@ export const layer = Layer.effect(ScheduledBackups)(Effect.gen(function* () {
     yield* Effect.timeoutOption(changed.await, Math.min(waitMillis, maxSleepMillis))
   })))
   const status = () => isOn() || hasLostSchedule(loaded()) ? schedule.status(live.current.backup) : undefined
-  monitor.add(withParts(node, { status }), checks)
+  const countIn = (directory: string) => schedule.catalog.within(directory).length
+  monitor.add(withParts(node, { status, countIn }), checks)
   yield* addHooks({
     metrics: () => backupGauges(status()),
     status: () => {
@@ -54,5 +55,5 @@ export const layer = Layer.effect(ScheduledBackups)(Effect.gen(function* () {
       }
     }
   })
-  return { status }
+  return { status, countIn }
 }))

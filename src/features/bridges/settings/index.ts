@@ -57,6 +57,5 @@ export const settings: SettingsDeclaration = {
   errors: bridgeErrors,
   warnings: bridgeWarnings,
   ofZone,
-  fileChecks: { isNeeded: hasBridges, load: () => import("./fileChecks.ts") },
-  losses: { isNeeded: hasBridges, load: () => import("./foreseeLosses.ts") }
+  fileChecks: { isNeeded: hasBridges, load: () => import("./fileChecks.ts") }
 }

@@ -15,6 +15,7 @@ import { Action } from "../../../dashboard/widgets/Dialog.tsx"
 import { Preview } from "../../../dashboard/widgets/Payload.tsx"
 import { Table } from "../../../dashboard/widgets/Table.tsx"
 import { Paragraph, Time } from "../../../dashboard/widgets/Text.tsx"
+import { DeleteAction } from "../../../dashboard/widgets/withPreview.tsx"
 import type { SinkDryRun } from "../../../manage/trials/api.ts"
 import { TypeField } from "../../bridges/dashboard/index.ts"
 import type { Bytes, KafkaDeadLetters, KafkaSourcesList, ListedKafkaSource } from "../api.ts"
@@ -124,7 +125,7 @@ const Present = ({ name }: { readonly name: string }) => {
   const tools = (
     <>
       <Action words={t.retry(count)} subject={name} run={() => change("POST", `${path}/retry`)} />
-      <Action words={t.discard(count)} subject={name} isDangerous run={() => change("DELETE", path)} />
+      <DeleteAction words={t.discard} subject={name} path={path} isDeletion />
     </>
   )
   return (

@@ -87,14 +87,16 @@ export class SourceLetters {
     return this.letters.add({ name: this.name, setAsideBytes, setAsideMessages }, { at, reason, result })
   }
 
+  excessOver({ maxDeadLetterBytes: setAsideBytes, maxDeadLetters: setAsideMessages }: KafkaSourceSettings): number {
+    return this.letters.excessOver({ name: this.name, setAsideBytes, setAsideMessages })
+  }
+
   remove(id: string): void {
     this.letters.remove(this.name, id)
   }
 
   /** Returns their number. */
-  discard(): number {
-    const all = this.letters.of(this.name)
-    for (const { result } of all) this.remove(result.id)
-    return all.length
+  discard(until?: number): number {
+    return this.letters.discard(this.name, until)
   }
 }

@@ -8,6 +8,7 @@ import { Action } from "../../../dashboard/widgets/Dialog.tsx"
 import { Preview } from "../../../dashboard/widgets/Payload.tsx"
 import { Table } from "../../../dashboard/widgets/Table.tsx"
 import { Paragraph, Time } from "../../../dashboard/widgets/Text.tsx"
+import { DeleteAction } from "../../../dashboard/widgets/withPreview.tsx"
 import type { DeadLetterList, ListedMessageRule } from "../api.ts"
 import { deadLetterTexts as t, ruleTexts } from "./texts.ts"
 
@@ -30,7 +31,7 @@ export const DeadLetters = ({ name }: { readonly name: string }) => {
   const tools = (
     <>
       {retryAction(rule)}
-      <Action words={t.discard(rule.set_aside)} subject={name} isDangerous run={() => change("DELETE", pathOf(name))} />
+      <DeleteAction words={t.discard} subject={name} path={pathOf(name)} isDeletion />
     </>
   )
   return (

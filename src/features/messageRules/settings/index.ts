@@ -64,6 +64,5 @@ export const settings: SettingsDeclaration = {
       })
     ),
   ofZone,
-  fileChecks: { isNeeded: hasRules, load: () => import("./fileChecks.ts") },
-  losses: { isNeeded: hasRules, load: () => import("./foreseeLosses.ts") }
+  fileChecks: { isNeeded: hasRules, load: () => import("./fileChecks.ts") }
 }

@@ -2,7 +2,7 @@
 import type { TenantQuota } from "../../../access/tenants/Tenant.ts"
 import { bytesText, numberText } from "../../../dashboard/format/numbers.ts"
 import { inPath } from "../../../dashboard/state/api.ts"
-import { change, useLive } from "../../../dashboard/state/live.ts"
+import { useLive } from "../../../dashboard/state/live.ts"
 import { inTenant, tenantFlag } from "../../../dashboard/state/tenants.ts"
 import { texts } from "../../../dashboard/texts.ts"
 import { Card } from "../../../dashboard/widgets/Card.tsx"
@@ -11,6 +11,7 @@ import { Action } from "../../../dashboard/widgets/Dialog.tsx"
 import { Field, type Fields } from "../../../dashboard/widgets/Form.tsx"
 import { Badge } from "../../../dashboard/widgets/notices.tsx"
 import { Table } from "../../../dashboard/widgets/Table.tsx"
+import { changeWithPreview } from "../../../dashboard/widgets/withPreview.tsx"
 import type { ShownTenant } from "../api.ts"
 import type { QuotasInUse } from "../quotas/api.ts"
 import { countsBytes, quotaUnits } from "../quotaUnits.ts"
@@ -49,9 +50,8 @@ const setQuotas = ({ name, quotas: before }: ShownTenant, field: Fields) => {
   const entered = (quota: TenantQuota) =>
     field(quota) === "" ? null : Number(field(quota)) * 1024 ** units.indexOf(field(`${quota} unit`) || "B")
   const changed = quotas.filter((quota) => entered(quota) !== (before[quota] ?? null))
-  return change("PATCH", `tenants/${inPath(name)}`, {
-    quotas: Object.fromEntries(changed.map((quota) => [quota, entered(quota)]))
-  })
+  const body = { quotas: Object.fromEntries(changed.map((quota) => [quota, entered(quota)])) }
+  return changeWithPreview({ method: "PATCH", path: `tenants/${inPath(name)}`, body }, { subject: name })
 }
 
 /** In the form, each size is beside its unit. */

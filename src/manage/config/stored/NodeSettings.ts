@@ -16,6 +16,8 @@ import {
   withStored
 } from "../../../config/stored/withStored.ts"
 import type { Foreseen, Reloaded, ReloadPreview } from "../../node/api.ts"
+import type { Preview } from "../../preview/api.ts"
+import { isLoss, previewOf } from "../../preview/Preview.ts"
 import { reloadFailed, settingsNotApplied } from "../alerts.ts"
 import type { NodeOutcome, NodeRevision } from "../api.ts"
 import { writeApplied } from "./appliedFile.ts"
@@ -50,7 +52,7 @@ interface StoredAtStart {
   readonly tried: Revision
 }
 
-export const nothingForeseen: Foreseen = { effects: [], closes: [], disconnects: 0, need_restart: [] }
+export const nothingForeseen: Foreseen = { effects: [], closes: [], costs: [], disconnects: 0, need_restart: [] }
 
 /** A missing file may appear, and a port may become free. In ms. */
 const retryMillis = 5_000
@@ -228,11 +230,12 @@ export class NodeSettings {
       if (errors.length > 0) return yield* new SettingsInvalid({ errors })
       const added = next.loaded.warnings.filter((warning) => !this.inForce.loaded.warnings.includes(warning))
       for (const warning of added) this.host.services.log.always("warning", warning, {})
+      const foreseen = yield* this.foresee(next.loaded, this.inForce.revision.values)
       this.inForce = next
       const reloaded = yield* this.host.reload(this.inForce.loaded.settings)
       this.attempt = { ...this.attempt, wasUndone: false }
       this.wake()
-      return reloaded
+      return { ...reloaded, preview: this.logCosts(foreseen) }
     })).pipe(
       Effect.tap(({ faults }) => Effect.sync(() => this.noteReload(faults))),
       Effect.tapError(({ errors }) => Effect.sync(() => this.noteReload(errors)))
@@ -295,6 +298,7 @@ export class NodeSettings {
       this.inForce = { base: former.base, loaded, revision, leftOut: [] }
       this.attempt = { revision, foreseen, errors: [], wasUndone: false }
       this.host.services.log.always("info", "stored settings applied", { revision: revision.number })
+      this.logCosts(foreseen)
     }
   )
 
@@ -338,6 +342,15 @@ export class NodeSettings {
     return engine === undefined || revision === noRevision
       ? Effect.void
       : writeApplied(settings.node.dataDir, revision.id, base.settings, loaded.settings)
+  }
+
+  /** After SIGHUP or the revision of another node, only the log can tell what was deleted here. */
+  private logCosts({ costs = [] }: Foreseen): Preview {
+    const preview = previewOf(costs)
+    for (const { text } of preview.costs.filter(isLoss)) {
+      this.host.services.log.always("warning", "the new settings delete data", { effect: text })
+    }
+    return preview
   }
 
   private logErrors(): void {

@@ -1,23 +1,16 @@
 // The parts of the broker that the files of this folder use.
-import type { Context, Effect } from "effect"
-import type { Uploads } from "../../../access/uploads/Uploads.ts"
-import type { ConnectionServices } from "../../../broker/connection/ConnectionServices.ts"
-import type { Listeners } from "../../../broker/listener/Listeners.ts"
-import type { Sessions } from "../../../broker/session/Sessions.ts"
+import type { Effect, Scope } from "effect"
+import type { InForce } from "../../../access/rules/Authorization.ts"
 import type { Settings } from "../../../config/Settings.ts"
-import type { Engine } from "../../../store/Engine.ts"
-import type { ClusteredNode } from "../../cluster/ClusteredNode.ts"
 import type { Reloaded } from "../../node/api.ts"
+import type { CountingNode } from "../../preview/Change.ts"
+import type { Parts } from "../../server/NodeParts.ts"
 
-export interface SettingsHost {
-  readonly services: ConnectionServices
-  readonly sessions: Sessions
-  readonly extensions: { get<I, A>(service: Context.Key<I, A>): A | undefined }
-  readonly listeners: Listeners
-  readonly builtIn: { readonly uploads: Uploads }
-  readonly clusteredNode: Pick<ClusteredNode, "guard"> | undefined
-  readonly engine: Engine | undefined
-  readonly currentSettings: Settings
+type Needs = Parts<
+  "clusteredNode" | "engine" | "extensions" | "features" | "groups" | "memory" | "retainer" | "services" | "tenants"
+>
+
+export interface SettingsHost extends CountingNode, Needs {
   readonly httpAddresses: ReadonlyArray<{ readonly port: number }>
   readonly isClosing: boolean
   /** Applies settings, and reads all files again. */
@@ -26,4 +19,6 @@ export interface SettingsHost {
   readonly change: (settings: Settings) => Effect.Effect<Reloaded>
   /** Counts the clients that these settings would disconnect, although their listener stays open. */
   readonly countRevoked: (settings: Settings) => Effect.Effect<number>
+  /** Reads the access rules of these settings, without putting them in force. Undefined if they have an error. */
+  readonly tryOutRules: (settings: Settings) => Effect.Effect<InForce | undefined, never, Scope.Scope>
 }

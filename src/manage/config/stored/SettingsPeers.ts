@@ -2,7 +2,7 @@
 // The questions have a path outside the management API, so only a member of the cluster can ask them.
 // Invariant: of the nodes that reach each other, only one at a time may make the next revision. The member with the first
 // name among them decides which one.
-import { Effect, Schema } from "effect"
+import { Effect, Schema, Struct } from "effect"
 import { monotonicMillis } from "../../../base/otp/monotonicMillis.ts"
 import { until } from "../../../base/otp/until.ts"
 import { type Revision, type StoredValues, ValuePairs } from "../../../config/stored/Revision.ts"
@@ -123,7 +123,7 @@ export class SettingsPeers {
       Effect.map(ask(node), (reply): NodeOutcome => {
         if ("response" in reply && reply.response !== null) return reply.response
         const reason = "reason" in reply ? reply.reason : "it is still at work"
-        return { node, state: "pending", ...nothingForeseen, faults: [reason] }
+        return { node, state: "pending", ...Struct.omit(nothingForeseen, ["costs"]), faults: [reason] }
       }), { concurrency: "unbounded" })
   }
 

@@ -22,6 +22,20 @@ const dayOf = (time: number): string => new Date(time).toISOString().slice(0, 10
 /** Other files whose names begin in the same way are never deleted. */
 const timestampAtEnd = /\.\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}$/
 
+/** The oldest files that `maxFiles` has no room for beside the present one. */
+const excessFiles = async (path: string, maxFiles: number): Promise<ReadonlyArray<string>> => {
+  if (maxFiles === 0) return []
+  const folder = dirname(path)
+  const former = (await readdir(folder)).filter((name) =>
+    timestampAtEnd.test(name) && name.replace(timestampAtEnd, "") === basename(path)
+  ).toSorted()
+  return former.slice(0, Math.max(0, former.length - maxFiles + 1)).map((name) => join(folder, name))
+}
+
+/** The sink can delete nothing in a folder that it cannot read. */
+export const countExcessFiles = ({ maxFiles, path }: SinkSettings): Promise<number> =>
+  excessFiles(resolve(path), maxFiles).then(({ length }) => length, () => 0)
+
 /** After a crash or with a full disk, the file may end within a line. Returns the number of bytes that it has added. */
 const endLine = async (file: FileHandle, size: number): Promise<number> => {
   if (size === 0) return 0
@@ -136,14 +150,7 @@ class RotatingFile {
       const message = "the file is full, and a mounted file cannot be rotated. Empty it, or mount its directory"
       throw new Error(message, { cause: error })
     }
-    if (this.settings.maxFiles === 0) return
-    const folder = dirname(this.path)
-    const former = (await readdir(folder)).filter((name) =>
-      timestampAtEnd.test(name) && name.replace(timestampAtEnd, "") === basename(this.path)
-    ).toSorted()
-    for (const name of former.slice(0, Math.max(0, former.length - this.settings.maxFiles + 1))) {
-      await rm(join(folder, name), { force: true })
-    }
+    for (const file of await excessFiles(this.path, this.settings.maxFiles)) await rm(file, { force: true })
   }
 
   async close(): Promise<void> {

@@ -1,0 +1,195 @@
+// Says what a change would cost on this node: the clients that it disconnects, the subscriptions that it silences, and
+// the data that it deletes. It changes nothing, and asks the code that decides about the real change.
+import { Effect } from "effect"
+import { onlyBan } from "../../access/bans/BanList.ts"
+import { awaited } from "../../access/rules/AskedRules.ts"
+import type { InForce } from "../../access/rules/Authorization.ts"
+import { Permissions } from "../../access/rules/Permissions.ts"
+import { concerns, type Subject } from "../../access/rules/Rule.ts"
+import { type RuleEdits, ruleFileOf } from "../../access/rules/RuleDatabase.ts"
+import { RuleSet } from "../../access/rules/RuleSet.ts"
+import { isClientOfUser } from "../../access/users/User.ts"
+import { restrictionOf } from "../../access/users/UserDatabase.ts"
+import { inTimeSlices, type Steps } from "../../base/otp/inSlices.ts"
+import { getOrInsert } from "../../base/std/collections.ts"
+import { aclFilter } from "../../broker/router/Subscription.ts"
+import type { ClientIdentity } from "../../broker/session/access/ReadAuthorizer.ts"
+import { mountpointFor, tenantMount, unmountedFilter } from "../../broker/session/mountpoint.ts"
+import { shownId, tenantOfSession } from "../../config/sessionIds.ts"
+import type { Settings } from "../../config/Settings.ts"
+import { tenantNameOf } from "../../config/tenantNames.ts"
+import { accessStateOf, subjectOf } from "../accessRules/decideAccess.ts"
+import type { SettingsHost } from "../config/stored/SettingsHost.ts"
+import { Scope } from "../Scope.ts"
+import { atMost } from "../server/pageResponse.ts"
+import type { Cost } from "./api.ts"
+import type { CountingNode, RecordChange } from "./Change.ts"
+import { lossesOfQuota, lossesOfSettings } from "./losses.ts"
+
+interface SettingsChange {
+  readonly settings: Settings
+  readonly host: SettingsHost
+}
+
+export const costsOf = Effect.fnUntraced(
+  function* (node: CountingNode, change: RecordChange | SettingsChange): Effect.fn.Return<ReadonlyArray<Cost>> {
+    if ("settings" in change) return yield* costsOfSettings(node, change)
+    const scope = new Scope(change.scope)
+    return [
+      ...yield* inTimeSlices(ofLogins(node, scope, change)),
+      ...change.rules === undefined ? [] : yield* inTimeSlices(ofRuleEdits(node, scope, change.rules)),
+      ...change.tenant === undefined ? [] : lossesOfQuota(node, change.tenant)
+    ]
+  }
+)
+
+const disconnects = (count: number, detail: string): Cost => ({ effect: "disconnects", of: "clients", count, detail })
+
+export const closingListeners = ({ listeners }: Pick<CountingNode, "listeners">, next: Settings) =>
+  listeners.list().filter(({ name, status }) =>
+    status === "running" && !next.listeners.some((one) => one.name === name && one.enabled)
+  )
+
+const costsOfSettings = Effect.fnUntraced(function* (node: CountingNode, { host, settings }: SettingsChange) {
+  const closing = closingListeners(host, settings)
+  const revoked = yield* host.countRevoked(settings)
+  // Each change reads the files of access rules again, so they may differ although their settings do not.
+  const rules = node.sessions.clientCount + node.delayed.size === 0 ? undefined : yield* host.tryOutRules(settings)
+  return [
+    ...closing.map(({ connections, name }) => disconnects(connections, `of listener ${name}`)),
+    disconnects(revoked, refusedClients),
+    ...rules === undefined ? [] : yield* inTimeSlices(ofRules(node, new Scope(), () => true, () => just(rules))),
+    ...yield* lossesOfSettings(host, settings)
+  ]
+}, Effect.scoped)
+
+// oxlint-disable-next-line require-yield -- The value is there already.
+function* just<A>(value: A): Steps<A> {
+  return value
+}
+
+const refusedClients = "that may not connect any more"
+
+/** The broker knows only the names of a client that has not connected since the start. */
+const identityOf = (node: CountingNode, sessionId: string, userName: string | null | undefined): ClientIdentity => {
+  const session = node.sessions.ofClient(sessionId)
+  const known = session?.client ?? session?.checkedFor
+  if (known && (known.subject.userName ?? null) === (userName ?? null)) return known
+  const [clientId, tenant] = [shownId(sessionId), tenantOfSession(sessionId)]
+  const subject = subjectOf(accessStateOf(node), {
+    clientId,
+    userName: userName ?? undefined,
+    tenantName: tenant && tenantNameOf(tenant),
+    address: undefined,
+    listener: undefined,
+    claims: undefined
+  })
+  const template = node.currentSettings.listeners.find(({ name }) => name === subject.listener)?.mountpoint ?? ""
+  const mountpoint = tenant ? tenantMount(tenant).mountpoint : mountpointFor(template, clientId, subject.userName)
+  return { subject: { ...subject, address: undefined }, mountpoint: mountpoint ?? "" }
+}
+
+/** A delayed message has the rights that its publisher has when it is due (publish/absentPublisher.ts). */
+function* delayedMessages(node: CountingNode, scope: Scope) {
+  const identities = new Map<string, ClientIdentity>()
+  for (const message of atMost(node.delayed.size, node.delayed.values())) {
+    const { login, publisher, userName } = message
+    yield login === undefined || !scope.has(publisher) ? undefined : {
+      message,
+      ...getOrInsert(identities, `${publisher}\0${userName}`, () => identityOf(node, publisher, userName))
+    }
+  }
+}
+
+const ofDelayed = (count: number, condition: string): ReadonlyArray<Cost> =>
+  count === 0 ? [] : [{ effect: "may_delete", of: "delayed_messages", count, detail: `when due, if ${condition}` }]
+
+function* ofLogins(node: CountingNode, scope: Scope, change: RecordChange): Steps<ReadonlyArray<Cost>> {
+  const { ban, deletedUser, tenant, users = [] } = change
+  if ((ban ?? deletedUser ?? tenant ?? users[0]) === undefined) return []
+  const { auth_users: { key }, authentication, bans } = node.currentSettings
+  const banned = ban && onlyBan({ ...ban, reason: "", by: "", since: 0, until: Infinity })
+  const restricted = new Map(users.map((user) => [user.name, user]))
+  const isBanned = (subject: Subject) => banned?.find(subject, 0) !== undefined
+  const isDeleted = (subject: Subject) => deletedUser !== undefined && isClientOfUser(subject, deletedUser.name, key)
+  const isRestricted = (subject: Subject) =>
+    restrictionOf(restricted.get(node.builtIn.users.userOf(subject, key)?.name ?? ""), subject) !== undefined
+  const isDisconnected = (subject: Subject) =>
+    (bans.dropConnected && isBanned(subject)) ||
+    (deletedUser?.disconnects === true && isDeleted(subject)) ||
+    (authentication.whenRevoked !== "keep" && isRestricted(subject)) ||
+    (tenant?.isSuspended === true && subject.tenant === tenant.key)
+  let [clients, delayed] = [0, 0]
+  for (const { connections } of [...node.listeners.open]) {
+    for (const { connected, subject } of atMost(connections.size, connections)) {
+      if (connected && scope.includes(subject.tenant) && isDisconnected(subject)) clients++
+      yield
+    }
+  }
+  for (const one of delayedMessages(node, scope)) {
+    if (one !== undefined && (isBanned(one.subject) || isDeleted(one.subject) || isRestricted(one.subject))) delayed++
+    yield
+  }
+  return [disconnects(clients, refusedClients), ...ofDelayed(delayed, "the publisher is still locked out")]
+}
+
+/** Only the clients that an edited rule concerns can get another decision, so most edits build no second set of rules. */
+const ofRuleEdits = (node: CountingNode, scope: Scope, edits: RuleEdits): Steps<ReadonlyArray<Cost>> => {
+  const { edited, rules } = node.builtIn.rules.after(edits)
+  return ofRules(node, scope, (subject) => edited.some(({ who }) => concerns(who, subject, true)), function* () {
+    const set = yield* RuleSet.inSteps(ruleFileOf(rules()))
+    return { ...node.rules, authorization: node.rules.authorization.replacing(set) }
+  })
+}
+
+/** A database or a service is not asked. What only such a source denies is not counted. */
+function* ofRules(
+  node: CountingNode,
+  scope: Scope,
+  isConcerned: (subject: Subject) => boolean,
+  makeNext: () => Steps<InForce>
+): Steps<ReadonlyArray<Cost>> {
+  let next: InForce | undefined
+  const newDenials = (rules: InForce, subject: Subject) => {
+    const [before, after] = [new Permissions(node.rules, subject, 0), new Permissions(rules, subject, 0)]
+    return (decide: (permissions: Permissions) => ReturnType<Permissions["publish"]>): boolean => {
+      const then = decide(after)
+      if (then.allowed || then === awaited) return false
+      const now = decide(before)
+      return now.allowed || now === awaited
+    }
+  }
+  let [subscriptions, clients, delayed] = [0, 0, 0]
+  for (const session of scope.sessions(node)) {
+    yield
+    if (session === undefined || session.subscriptions === null || session.inCluster?.isOutdated === true) continue
+    const { mountpoint, subject } = identityOf(node, session.clientId, session.userName)
+    if (!isConcerned(subject)) continue
+    next ??= yield* makeNext()
+    const isDenied = newDenials(next, subject)
+    const before = subscriptions
+    for (const one of [...session.subscriptions?.values() ?? []]) {
+      const filter = unmountedFilter(mountpoint, aclFilter(one))
+      if (filter !== undefined && isDenied((permissions) => permissions.subscribe(filter, one.qos))) subscriptions++
+      yield
+    }
+    if (subscriptions > before && session.client !== null && next.authorization.whenRevoked === "disconnect") clients++
+  }
+  for (const one of delayedMessages(node, scope)) {
+    yield
+    if (one === undefined || !isConcerned(one.subject)) continue
+    const { qos, retain, topic } = one.message
+    const isDenied = newDenials(next ??= yield* makeNext(), one.subject)
+    if (isDenied((permissions) => permissions.publish(topic.slice(one.mountpoint.length), qos, retain))) delayed++
+  }
+  return [
+    {
+      effect: "silences",
+      of: "subscriptions",
+      count: subscriptions,
+      detail: "for the topics that the access rules deny. Messages that are queued already stay"
+    },
+    disconnects(clients, "with a denied subscription (authorization.when_revoked)"),
+    ...ofDelayed(delayed, "the access rules still deny the topic")
+  ]
+}
