@@ -16,10 +16,11 @@ import { save } from "../../../dashboard/widgets/Payload.tsx"
 import { Pager, Table, usePages } from "../../../dashboard/widgets/Table.tsx"
 import { ClientTenantField, NoTenantWarning } from "../../../dashboard/widgets/Tenant.tsx"
 import { Paragraph } from "../../../dashboard/widgets/Text.tsx"
+import { Costs } from "../../../dashboard/widgets/withPreview.tsx"
 import { type ClientCertificateIssued, issueClient } from "../../certificates/dashboard/index.ts"
 import type { ColumnMapping, ImportPlan, PlannedRow, PlanRequest } from "../onboarding/api.ts"
 import { meanings } from "../onboarding/columns.ts"
-import { batchesOf, countOf, csvOf, devicesCsv } from "../onboarding/importFiles.ts"
+import { batchesOf, countOf, csvOf, devicesCsv, isUnchanged } from "../onboarding/importFiles.ts"
 import { ConnectPanel } from "./ConnectPanel.tsx"
 import { onboardingTexts as t } from "./onboardingTexts.ts"
 
@@ -45,22 +46,31 @@ const withPlan = async (
   await (needsRules ? withAccessRules(async () => next(await makePlan())) : next(plan))
 }
 
-const detailsOf = ({ device: { client_id, tags = [], topics = [] }, error }: PlannedRow): string =>
-  error ?? [client_id, tags.join(", "), topics.join(", ")].filter(Boolean).join(" · ")
+const detailsOf = ({ changes = [], device: { client_id, tags = [], topics = [] }, error }: PlannedRow): string =>
+  error ??
+    [
+      changes.length > 0 && t.changes(changes.map((column) => t.meanings[column])),
+      client_id,
+      tags.join(", "),
+      topics.join(", ")
+    ].filter(Boolean).join(" · ")
 
 const Warnings = ({ of }: { readonly of: ReadonlyArray<string> }) => (
   <>{of.map((one) => <Paragraph key={one} class="note warn" of={one} />)}</>
 )
 
-const Rows = ({ obstacles, rows, warnings }: ImportPlan) => {
+const Rows = ({ obstacles, preview, rows, warnings }: ImportPlan) => {
   const pages = usePages()
   const from = Number(pages.after ?? 0)
-  const [errorsFirst] = useState(() => rows.toSorted((a, b) => Number(!a.error) - Number(!b.error)))
+  const [errorsFirst] = useState(() =>
+    rows.toSorted((a, b) => Number(!a.error) - Number(!b.error) || Number(isUnchanged(a)) - Number(isUnchanged(b)))
+  )
   return (
     <div class="wide onboarding">
       {obstacles.map((one) => <Alert key={one} of={one} />)}
       {rows.some(({ exists }) => exists) && <p class="note warn">{t.existsHint}</p>}
       <Warnings of={warnings} />
+      <Costs of={preview} />
       <Table
         rows={errorsFirst.slice(from, from + perPage)}
         keyOf={({ line }) => `${line}`}
@@ -68,7 +78,7 @@ const Rows = ({ obstacles, rows, warnings }: ImportPlan) => {
         columns={[
           { title: t.line, cell: ({ line }) => `${line}` },
           { title: texts.columns.name, cell: ({ device }) => device.name },
-          { title: t.result, cell: ({ result }) => t.results[result] },
+          { title: t.result, cell: (row) => isUnchanged(row) ? t.unchanged : t.results[row.result] },
           { title: t.details, cell: detailsOf }
         ]}
       />
@@ -90,7 +100,11 @@ const runImport = (plan: ImportPlan, { certificates, existing }: Options): Promi
   const { tenant } = plan
   const left = [...batchesOf(plan)]
   const all = left.flat()
-  const toIssue = certificates ? all.map(({ name }) => parseName(name, tenant).short) : []
+  const toIssue = certificates
+    ? [...all, ...plan.rows.filter(isUnchanged).map(({ device }) => device)].map(({ name }) =>
+      parseName(name, tenant).short
+    )
+    : []
   const files = new Map<string, string>()
   const download = (name: string, text: string) => (files.set(name, text), save(name, text))
   if (plan.rows.some((row) => row.is_password_new)) download(passwordsFile, devicesCsv(all, plan.separator))

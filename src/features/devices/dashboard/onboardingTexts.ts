@@ -26,6 +26,8 @@ export const onboardingTexts = {
     generated: "password is generated",
     ignore: "ignored"
   },
+  unchanged: "unchanged",
+  changes: (columns: ReadonlyArray<string>) => `changes: ${columns.join(", ")}`,
   results: { add: "add", update: "update", skip: "skip", error: "error" },
   line: "Line",
   result: "Result",

@@ -6,13 +6,14 @@ import { alone } from "../../../manage/combining.ts"
 import { declared, group } from "../../../manage/endpoint.ts"
 import { NotFound, Refused } from "../../../manage/errors.ts"
 import { tenantOfRow, tenantQuery } from "../../../manage/pages.ts"
-import { maxColumns, meanings } from "./columns.ts"
+import { preview } from "../../../manage/preview/api.ts"
+import { columns, maxColumns, meanings } from "./columns.ts"
 
 const ColumnMapping = Schema.Array(Schema.Struct({ heading: Schema.String, meaning: Schema.Literals(meanings) }))
   .check(Schema.isMaxLength(maxColumns))
 export type ColumnMapping = typeof ColumnMapping.Type
 
-/** A missing field keeps its value if the user exists. */
+/** If the user exists, a missing field keeps its value, and an empty text or list deletes it. */
 export const NewDevice = Schema.Struct({
   /** A plan has the login name, such as "acme/dev1". A request may leave the tenant out. */
   name: Schema.String,
@@ -30,6 +31,8 @@ const PlannedRow = Schema.Struct({
   line: Schema.Int,
   result: Schema.Literals(["add", "update", "skip", "error"]),
   error: Schema.optional(Schema.String),
+  /** For a user that is to be updated: the columns that differ. If none does, the result is "skip". */
+  changes: Schema.optional(Schema.Array(Schema.Literals(columns))),
   /** True if the error is that the user exists. The field `existing` of the request resolves it. */
   exists: Schema.optional(Schema.Boolean),
   /** The rows with the same number fit into one request. Only rows to add or update have one. */
@@ -47,6 +50,8 @@ export const ImportPlan = Schema.Struct({
   warnings: Schema.Array(Schema.String),
   /** Why the import would be refused, although its rows may be right. */
   obstacles: Schema.Array(Schema.String),
+  /** The costs of the whole import. */
+  preview,
   /** The separator for the file of passwords, so that the same spreadsheet program opens it. */
   separator: Schema.Literals([",", ";"])
 })
@@ -95,12 +100,12 @@ export const OnboardingApi = group("onboarding", {
   })),
   HttpApiEndpoint.post("import", "/", {
     payload: ImportRequest.annotate({ examples: [{ devices: [{ name: "meter-17", password: "secret" }] }] }),
-    success: Schema.Struct({ added: Schema.Int, updated: Schema.Int }),
+    success: Schema.Struct({ added: Schema.Int, updated: Schema.Int, preview }),
     error: [NotFound, Refused]
   }).pipe(declared({
     summary: "Import devices",
     description:
-      "Imports all of its 1 to 500 devices, or none. A new user needs a password. A user that exists is an error, unless update is true.",
+      "Imports all of its 1 to 500 devices, or none. A new user needs a password. A user that exists is an error, unless update is true. updated counts only the users that differ.",
     forTenants,
     combining: alone
   }))

@@ -18,10 +18,13 @@ import { aligned, plain } from "../../../base/terminal/render.ts"
 import { parseName } from "../../../config/tenantNames.ts"
 import { enableFlag, offerActivation } from "../../../manage/activation/ctl.ts"
 import { ask, print, wrongUsage } from "../../../manage/ctl/subcommand.ts"
+import type { Cost } from "../../../manage/preview/api.ts"
+import { asksPerson, confirmCosts, costLines, previewFlags } from "../../../manage/preview/ctl.ts"
+import { previewOf } from "../../../manage/preview/Preview.ts"
 import { hasClientFiles, onFile, saveClientFiles } from "../../certificates/cli/index.ts"
 import type { ImportPlan } from "./api.ts"
 import { meanings } from "./columns.ts"
-import { batchesOf, countOf, devicesCsv } from "./importFiles.ts"
+import { batchesOf, countOf, devicesCsv, isUnchanged } from "./importFiles.ts"
 
 /** A request has at most 1 MiB, so the file goes compressed. */
 const readPacked = Effect.fnUntraced(function* (file: string) {
@@ -52,22 +55,29 @@ const columnLines = ({ columns }: ImportPlan): ReadonlyArray<string> =>
   ])
 
 const printRows = (plan: ImportPlan) => {
-  const { obstacles, rows, warnings } = plan
-  const shown = rows.map(({ device, error, line, result }) => ({
+  const { obstacles, preview, rows, warnings } = plan
+  const shown = rows.map(({ changes, device, error, line, result }) => ({
     line,
     result,
+    changes,
     error,
     ...Struct.omit(device, ["password"])
   }))
-  const counts = (["add", "update", "skip"] as const).map((result) => `${countOf(plan, result)} to ${result}`)
-  return print({ rows: shown, warnings, obstacles }, () => [
+  const unchanged = rows.filter(isUnchanged).length
+  const counts = [
+    ...(["add", "update"] as const).map((result) => `${countOf(plan, result)} to ${result}`),
+    unchanged > 0 ? `${unchanged} unchanged` : `${countOf(plan, "skip")} to skip`
+  ]
+  return print({ rows: shown, warnings, obstacles, preview }, () => [
     ...columnLines(plan),
     ...aligned([
       ["LINE", "RESULT", "NAME", "PASSWORD", "CLIENT ID", "TAGS", "TOPICS"],
-      ...rows.map(({ device: { client_id, generated, name, password, tags, topics }, line, result }) =>
+      ...rows.filter((row) => !isUnchanged(row)).map((
+        { changes, device: { client_id, generated, name, password, tags, topics }, line, result }
+      ) =>
         [
           `${line}`,
-          result,
+          changes === undefined ? result : `${result} ${changes.join(",")}`,
           name,
           generated ? "generated" : password && "given",
           client_id,
@@ -77,6 +87,7 @@ const printRows = (plan: ImportPlan) => {
           .map((cell) => plain(cell || "-"))
       )
     ]),
+    ...costLines(plan),
     `dry run: ${counts.join(", ")}, ${counted(countOf(plan, "error"), "error")}`
   ])
 }
@@ -135,9 +146,10 @@ export const importCommand = Command.make(
     existing: choiceFlag("existing", ["skip", "update"], "Skip or update users that exist. By default they are errors"),
     certificates: textFlag("certificates", "FOLDER", "Issue a client certificate for each device, into this folder"),
     tenant: tenantFlag("Import the devices for this tenant"),
-    enable: enableFlag
+    enable: enableFlag,
+    isConfirmed: previewFlags.isConfirmed
   },
-  Effect.fnUntraced(function* ({ certificates, dryRun, enable, existing, file, mapped, output, tenant }) {
+  Effect.fnUntraced(function* ({ certificates, dryRun, enable, existing, file, isConfirmed, mapped, output, tenant }) {
     const columns = yield* Effect.forEach(mapped, readMapping)
     const payload = {
       columns,
@@ -174,6 +186,9 @@ export const importCommand = Command.make(
       )
     }
     if (dryRun) return
+    if (plan.preview?.needs_confirmation && (yield* asksPerson({ isConfirmed, isDryRun: false }))) {
+      yield* confirmCosts(() => makePlan)
+    }
     const batches = batchesOf(plan)
     const devices = batches.flat()
     if (certificates !== undefined) {
@@ -187,14 +202,19 @@ export const importCommand = Command.make(
         fs.closeSync(handle)
       })
     }
-    let done = 0
+    let [done, updated] = [0, 0]
+    const costs: Array<Cost> = []
     const progress = progressOf("devices", devices.length)
     const again = `emqttd ctl devices import ${plain(output ?? file)} --existing ${existing ?? "skip"}` +
       (output === undefined ? mapped.map((one) => ` --column "${plain(one)}"`).join("") : "") +
       (tenant === undefined ? "" : ` --tenant "${plain(tenant)}"`)
     const issued = yield* Effect.gen(function* () {
       for (const devices of batches) {
-        yield* ask((api) => api.onboarding.import({ payload: { devices, update: existing === "update", tenant } }))
+        const batch = yield* ask((api) =>
+          api.onboarding.import({ payload: { devices, update: existing === "update", tenant } })
+        )
+        updated += batch.updated
+        costs.push(...batch.preview?.costs ?? [])
         progress(done += devices.length)
       }
       return certificates === undefined ? 0 : yield* issueCertificates(certificates, plan)
@@ -204,9 +224,12 @@ export const importCommand = Command.make(
           (certificates === undefined ? "" : ` --certificates ${plain(certificates)}`)
       )
     ))
-    const [added, updated, skipped] = [countOf(plan, "add"), countOf(plan, "update"), countOf(plan, "skip")]
-    yield* print({ added, updated, skipped, certificates: issued, output: output ?? null }, () => [
-      `${added} added, ${updated} updated, ${skipped} skipped`,
+    const added = countOf(plan, "add")
+    const skipped = Math.max(0, plan.rows.length - added - updated)
+    const preview = previewOf(costs, { missing: plan.preview?.missing ?? [] })
+    yield* print({ added, updated, skipped, certificates: issued, output: output ?? null, preview }, () => [
+      `${added} added, ${updated} updated, ${skipped} ${existing === "update" ? "unchanged" : "skipped"}`,
+      ...costLines({ preview }),
       ...columnLines(plan),
       ...output === undefined || devices.every(({ password }) => password === undefined)
         ? []

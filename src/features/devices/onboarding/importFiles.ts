@@ -26,3 +26,6 @@ export const batchesOf = ({ rows }: Pick<ImportPlan, "rows">): ReadonlyArray<Rea
 
 export const countOf = ({ rows }: ImportPlan, result: PlannedRow["result"]): number =>
   rows.filter((row) => row.result === result).length
+
+/** The user exists and may be updated, but the row has nothing new. */
+export const isUnchanged = ({ changes }: PlannedRow): boolean => changes?.length === 0

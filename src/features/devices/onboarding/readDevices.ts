@@ -122,16 +122,18 @@ const tooMany: CsvError = { line: 1, message: "a file has at most 20,000 devices
 const rowOf = ({ fields, line }: CsvRow, head: CsvRow, names: ReadonlyArray<Column | undefined>): DeviceRow => {
   const fieldOf = (column: Column) => fields[names.indexOf(column)] ?? { text: "", isQuoted: false }
   const exact = (column: Column) => fieldOf(column).text || undefined
-  const trimmed = (column: Column) => exact(column)?.trim() || undefined
+  /** An empty cell has the value "", and a missing column has none. */
+  const cell = (column: Column) => names.includes(column) ? fieldOf(column).text : undefined
+  const trimmed = (column: Column) => cell(column)?.trim()
   const list = (column: Column) => {
-    const items = new Set(exact(column)?.split(/[,;|\n]/).map((item) => item.trim()).filter(Boolean))
-    return items.size === 0 ? undefined : [...items]
+    const items = cell(column)?.split(/[,;|\n]/).map((item) => item.trim()).filter(Boolean)
+    return items && [...new Set(items)]
   }
   const device = {
     name: exact("name") ?? "",
     password: exact("password"),
     generated: trimmed("generated")?.toLowerCase() === "yes" || undefined,
-    client_id: exact("client_id"),
+    client_id: cell("client_id"),
     tags: list("tags"),
     topics: list("topics"),
     display_name: trimmed("display_name"),

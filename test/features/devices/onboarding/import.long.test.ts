@@ -213,3 +213,68 @@ it.skipIf(programAt("mosquitto_pub") === undefined)("the line for mosquitto_pub 
     `"no"\n  password: "007"\n  certificate_authority: |\n    A\n    B`
   )
 })
+
+const listRules = async () => (await adminCall(inner, "GET", "/api/v1/rules")).body
+
+it("changes nothing if the same file comes again, and its dry run says so", async () => {
+  const { ctl, users } = await start()
+  const file = "name,password,client_id,topics,tags,display_name\na,one,,fleet/a/#,,\nb,two,b-1,fleet/b/#,hall,\n"
+  await ctl(file)
+  const [first] = await listRules()
+  await adminCall(inner, "POST", "/api/v1/rules", {
+    rule: { effect: "allow", topics: ["all/#"] },
+    before: first.number
+  })
+  const [rules, user] = [await listRules(), users.find("a")]
+  const dryRun = await ctl(file, "--existing", "update", "--dry-run")
+  assert.match(dryRun.stdout, /TOPICS\ndry run: 0 to add, 0 to update, 2 unchanged/)
+  assert.include((await ctl(file, "--existing", "update")).stdout, "0 added, 0 updated, 2 unchanged")
+  // A program may send its devices without a plan.
+  const devices = [{ name: "a", password: "one", topics: ["fleet/%u/#"] }]
+  const { body } = await adminCall(inner, "POST", "/api/v1/devices/import", { devices, update: true })
+  assert.deepInclude(body, { added: 0, updated: 0 })
+  assert.deepStrictEqual(await listRules(), rules)
+  assert.strictEqual(users.find("a"), user)
+})
+
+it("replaces changed topics in their place, and counts the subscriptions that they silence", async () => {
+  const { ctl } = await start()
+  const importWith = (topic: string, ...flags: Array<string>) =>
+    ctl(`name,password,topics\na,one,${topic}\nb,two,t0/#\n`, "--existing", "update", ...flags)
+  await importWith("t0/#")
+  const [first] = await listRules()
+  await adminCall(inner, "POST", "/api/v1/rules", {
+    rule: { effect: "allow", topics: ["all/#"] },
+    before: first.number
+  })
+  await (await login("a", "one")).subscribe("t0/x", 1)
+  const { stdout } = await importWith("t1/#", "--dry-run")
+  assert.match(
+    stdout,
+    /\n2 +update topics +a [^\n]*\nsilences 1 subscription [^\n]*\ndry run: 0 to add, 1 to update, 1 unch/
+  )
+  assert.match((await importWith("t1/#")).stdout, /1 updated, 1 unchanged\nsilences 1 subscription/)
+  for (const topic of ["t2/#", "t3/#"]) await importWith(topic)
+  assert.deepStrictEqual((await listRules()).map(({ rule }) => rule), [
+    { effect: "allow", topics: ["all/#"] },
+    { effect: "allow", user: "a", topics: ["t3/#"] },
+    { effect: "allow", user: "b", topics: ["t0/#"] },
+    { effect: "deny", user: ["a", "b"] }
+  ])
+})
+
+it("deletes the values of emptied cells, but keeps a password and the columns that the file lacks", async () => {
+  const { ctl, users } = await start()
+  const head = "name,password,client_id,topics,tags,note\n"
+  await ctl(`${head}a,one,a,fleet/#,hall,old\nb,two,b,fleet/#,hall,old\n`)
+  await ctl("name\na\nb\n", "--existing", "update")
+  assert.isFalse(await mayPublish("a", "other"))
+  const emptied = `${head}a,,,,,\n`
+  assert.match((await ctl(emptied, "--existing", "update", "--dry-run")).stdout, /update client_id,topics,note,tags +a/)
+  await ctl(emptied, "--existing", "update")
+  await login("a", "one", "another")
+  assert.deepStrictEqual([await mayPublish("a", "other"), await mayPublish("b", "other")], [true, false])
+  assert.deepInclude((await adminCall(inner, "GET", "/api/v1/devices/a")).body, { tags: [], note: "" })
+  assert.strictEqual(users.find("b")?.clientId, "b")
+  assert.include((await ctl(emptied, "--existing", "update")).stdout, "0 updated, 1 unchanged")
+})

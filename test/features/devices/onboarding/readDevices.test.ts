@@ -46,8 +46,9 @@ it("says what is wrong, and where", () => {
 })
 
 it("reads its own output unchanged, also what looks like a formula", () => {
-  const devices = [{ name: "=a ", password: `-1,"ü"`, topics: ["a/#", "b/+"] }, {
+  const devices = [{ name: "=a ", password: `-1,"ü"`, topics: ["a/#", "b/+"], note: "" }, {
     name: "@b",
+    topics: [],
     password: "007",
     note: "x\ny"
   }]
