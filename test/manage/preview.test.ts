@@ -63,6 +63,15 @@ it("counts the subscriptions that an access rule silences on all nodes, also of 
   expect((await ctl(a, "acl remove 1")).stdout).toMatch(/^removed: rule 1\nsilences 1 subscription /)
 })
 
+it("counts a subscription that loses some topics, again when it loses all, and not while nothing changes", async () => {
+  const [a] = await start(withRules, "a")
+  await (await a.connect(5)).subscribe("house/#", 1)
+  const silences = async (topic: string) =>
+    (await call(a, "POST", "rules", { rule: { effect: "deny", topics: [topic] } })).preview.silences
+  expect([await silences("house/vault"), await silences("garden"), await silences("house/#"), await silences("#")])
+    .toEqual([1, 0, 1, 0])
+})
+
 it("counts what settings silence, and the clients and delayed messages of a ban or a user", async () => {
   const [a, b] = await start(`[authentication]\nlinks = ["users"]`, "a", "b")
   await call(a, "POST", "users", { name: "ann", password: "secret" })

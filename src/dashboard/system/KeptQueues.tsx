@@ -8,6 +8,7 @@ import { Card } from "../widgets/Card.tsx"
 import { ctl } from "../widgets/Copy.tsx"
 import { Action } from "../widgets/Dialog.tsx"
 import { Table } from "../widgets/Table.tsx"
+import { DeleteAction } from "../widgets/withPreview.tsx"
 
 const t = {
   title: "Kept queues",
@@ -19,7 +20,7 @@ const t = {
     title: `Send ${counted(messages, "message")} to the new target of ${owner}?`,
     effect: "They were meant for another target."
   }),
-  discard: ({ messages }: KeptQueue) => ({
+  discard: (messages: number) => ({
     verb: "Discard",
     title: `Delete ${counted(messages, "message")}?`,
     effect: "You cannot undo this."
@@ -37,7 +38,7 @@ const actionsFor = (queue: KeptQueue) => {
           run={() => change("POST", `${path}/resume`)}
         />
       )}
-      <Action words={t.discard(queue)} subject={queue.name} isDangerous run={() => change("DELETE", path)} />
+      <DeleteAction words={t.discard} subject={queue.name} path={path} />
     </>
   )
 }

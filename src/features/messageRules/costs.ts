@@ -4,7 +4,7 @@ import { ruleZone } from "../../config/sessionIds.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { FeatureCosts } from "../../manage/feature/Feature.ts"
 import type { Cost } from "../../manage/preview/api.ts"
-import { queueLoss } from "../../manage/preview/losses.ts"
+import { keptQueueCost, queueCost } from "../../manage/preview/losses.ts"
 import { MessageRulesService } from "./MessageRulesService.ts"
 
 export const costsOf: FeatureCosts["costsOf"] = Effect.fnUntraced(function* (node, next) {
@@ -12,7 +12,12 @@ export const costsOf: FeatureCosts["costsOf"] = Effect.fnUntraced(function* (nod
     const { name } = before
     const after = next.message_rules.find((one) => one.name === name)
     if (after === undefined) {
-      return [queueLoss(node, ruleZone(name), `in the queue of message rule ${name} after 7 days, unless it returns`)]
+      const [zone, owner] = [ruleZone(name), `message rule ${name}`]
+      return [
+        before.keep
+          ? keptQueueCost(node, zone, owner)
+          : queueCost(node, "may_delete", zone, `that ${owner} has not sent yet`)
+      ]
     }
     if (after.setAsideMessages >= before.setAsideMessages && after.setAsideBytes >= before.setAsideBytes) return []
     const count = node.extensions.get(MessageRulesService)?.deadLetters.excessOver(after) ?? 0

@@ -7,9 +7,9 @@ import { NotFound, Refused } from "../errors.ts"
 export const Cost = Schema.Struct({
   /**
    * "silences": access rules withhold the messages of a subscription. "deletes": at once, and exactly this many.
-   * "may_delete": at most this many, later or under a condition.
+   * "may_delete": at most this many, later or under a condition. "keeps": they become a kept queue.
    */
-  effect: Schema.Literals(["disconnects", "silences", "deletes", "may_delete"]),
+  effect: Schema.Literals(["disconnects", "silences", "deletes", "may_delete", "keeps"]),
   of: Schema.Literals([
     "clients",
     "subscriptions",

@@ -4,7 +4,7 @@ import { Effect } from "effect"
 import { onlyBan } from "../../access/bans/BanList.ts"
 import { awaited } from "../../access/rules/AskedRules.ts"
 import type { InForce } from "../../access/rules/Authorization.ts"
-import { Permissions } from "../../access/rules/Permissions.ts"
+import { KnownPermissions } from "../../access/rules/Permissions.ts"
 import { concerns, type Subject } from "../../access/rules/Rule.ts"
 import { type RuleEdits, ruleFileOf } from "../../access/rules/RuleDatabase.ts"
 import { RuleSet } from "../../access/rules/RuleSet.ts"
@@ -12,9 +12,10 @@ import { isClientOfUser } from "../../access/users/User.ts"
 import { restrictionOf } from "../../access/users/UserDatabase.ts"
 import { inTimeSlices, type Steps } from "../../base/otp/inSlices.ts"
 import { getOrInsert } from "../../base/std/collections.ts"
-import { aclFilter } from "../../broker/router/Subscription.ts"
-import type { ClientIdentity } from "../../broker/session/access/ReadAuthorizer.ts"
-import { mountpointFor, tenantMount, unmountedFilter } from "../../broker/session/mountpoint.ts"
+import type { Subscription } from "../../broker/router/Subscription.ts"
+import { type ClientIdentity, verdictOn } from "../../broker/session/access/denials.ts"
+import { clientOf } from "../../broker/session/access/lastClient.ts"
+import { mountpointFor, tenantMount } from "../../broker/session/mountpoint.ts"
 import { shownId, tenantOfSession } from "../../config/sessionIds.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { tenantNameOf } from "../../config/tenantNames.ts"
@@ -70,10 +71,10 @@ function* just<A>(value: A): Steps<A> {
 
 const refusedClients = "that may not connect any more"
 
-/** The broker knows only the names of a client that has not connected since the start. */
+/** If the broker does not know the rights of an absent client, its names stand for it. */
 const identityOf = (node: CountingNode, sessionId: string, userName: string | null | undefined): ClientIdentity => {
   const session = node.sessions.ofClient(sessionId)
-  const known = session?.client ?? session?.checkedFor
+  const known = session && clientOf(session)
   if (known && (known.subject.userName ?? null) === (userName ?? null)) return known
   const [clientId, tenant] = [shownId(sessionId), tenantOfSession(sessionId)]
   const subject = subjectOf(accessStateOf(node), {
@@ -142,6 +143,15 @@ const ofRuleEdits = (node: CountingNode, scope: Scope, edits: RuleEdits): Steps<
   })
 }
 
+/** Returns a function that says how much of a subscription these rules withhold. */
+const denialUnder = (rules: InForce, client: ClientIdentity) => {
+  const permissions = new KnownPermissions(rules, client.subject, client.hasOnlyNames)
+  return (subscription: Subscription) => {
+    const verdict = verdictOn(subscription, client, permissions, rules)
+    return typeof verdict === "string" ? "none" : verdict._tag === "Overlaps" ? "some topics" : "all"
+  }
+}
+
 /** A database or a service is not asked. What only such a source denies is not counted. */
 function* ofRules(
   node: CountingNode,
@@ -150,44 +160,43 @@ function* ofRules(
   makeNext: () => Steps<InForce>
 ): Steps<ReadonlyArray<Cost>> {
   let next: InForce | undefined
-  const newDenials = (rules: InForce, subject: Subject) => {
-    const [before, after] = [new Permissions(node.rules, subject, 0), new Permissions(rules, subject, 0)]
-    return (decide: (permissions: Permissions) => ReturnType<Permissions["publish"]>): boolean => {
-      const then = decide(after)
-      if (then.allowed || then === awaited) return false
-      const now = decide(before)
-      return now.allowed || now === awaited
-    }
-  }
   let [subscriptions, clients, delayed] = [0, 0, 0]
   for (const session of scope.sessions(node)) {
     yield
     if (session === undefined || session.subscriptions === null || session.inCluster?.isOutdated === true) continue
-    const { mountpoint, subject } = identityOf(node, session.clientId, session.userName)
-    if (!isConcerned(subject)) continue
+    const client = clientOf(session) ?? identityOf(node, session.clientId, session.userName)
+    if (!isConcerned(client.subject)) continue
     next ??= yield* makeNext()
-    const isDenied = newDenials(next, subject)
-    const before = subscriptions
+    const [before, after] = [denialUnder(node.rules, client), denialUnder(next, client)]
+    let isNewlyDenied = false
     for (const one of [...session.subscriptions?.values() ?? []]) {
-      const filter = unmountedFilter(mountpoint, aclFilter(one))
-      if (filter !== undefined && isDenied((permissions) => permissions.subscribe(filter, one.qos))) subscriptions++
       yield
+      const then = after(one)
+      if (then === "none") continue
+      const now = before(one)
+      if (now === "none" || (now === "some topics" && then === "all")) subscriptions++
+      isNewlyDenied ||= now === "none"
     }
-    if (subscriptions > before && session.client !== null && next.authorization.whenRevoked === "disconnect") clients++
+    const leaves = isNewlyDenied && session.isOfClient && next.authorization.whenRevoked === "disconnect"
+    if (leaves && session.client !== null) clients++
   }
   for (const one of delayedMessages(node, scope)) {
     yield
     if (one === undefined || !isConcerned(one.subject)) continue
-    const { qos, retain, topic } = one.message
-    const isDenied = newDenials(next ??= yield* makeNext(), one.subject)
-    if (isDenied((permissions) => permissions.publish(topic.slice(one.mountpoint.length), qos, retain))) delayed++
+    const { hasOnlyNames, message: { qos, retain, topic }, mountpoint, subject } = one
+    const isDenied = (rules: InForce) => {
+      const decision = new KnownPermissions(rules, subject, hasOnlyNames)
+        .publish(topic.slice(mountpoint.length), qos, retain)
+      return !decision.allowed && decision !== awaited && decision.sourceFailed !== true
+    }
+    if (isDenied(next ??= yield* makeNext()) && !isDenied(node.rules)) delayed++
   }
   return [
     {
       effect: "silences",
       of: "subscriptions",
       count: subscriptions,
-      detail: "for the topics that the access rules deny. Messages that are queued already stay"
+      detail: "for the topics that the access rules deny. Queued messages wait, but new ones are not queued"
     },
     disconnects(clients, "with a denied subscription (authorization.when_revoked)"),
     ...ofDelayed(delayed, "the access rules still deny the topic")

@@ -11,6 +11,7 @@ import { historyLosses } from "../../broker/stream/historyLosses.ts"
 import type { Stream } from "../../broker/stream/Stream.ts"
 import { streamsOfTenant } from "../../broker/stream/StreamDirectory.ts"
 import { leastCapacity } from "../../config/sections/queue.ts"
+import { generationOf } from "../../config/sessionIds.ts"
 import type { Settings, StreamSettings } from "../../config/Settings.ts"
 import { zonedSettings } from "../../config/zonedSettings.ts"
 import type { SettingsHost } from "../config/stored/SettingsHost.ts"
@@ -88,15 +89,26 @@ export const lossesOfQuota = (
 
 // --- queues ----------------------------------------------------------------------------------------------------------
 
-/** For a feature: the loss of all that waits in the broker's own sessions of this zone. */
-export const queueLoss = ({ sessions }: Parts<"sessions">, zone: string, detail: string): Cost =>
+/** For a feature: all that waits in the broker's own sessions of this zone, except in its kept queues. */
+export const queueCost = (
+  { sessions }: Parts<"sessions">,
+  effect: Cost["effect"],
+  zone: string,
+  detail: string
+): Cost =>
   costOf(
-    "may_delete",
+    effect,
     "queued_messages",
-    [...sessions.ofBridgesAndRules()].filter(({ services }) => services.zone === zone)
+    [...sessions.ofBridgesAndRules()].filter(({ clientId, services }) =>
+      services.zone === zone && !sessions.kept.isKept(zone, generationOf(clientId))
+    )
       .map((session) => ({ messages: session.pending, bytes: queuedBytesOf(session) })),
     detail
   )
+
+/** `owner` is the bridge or message rule that is removed, such as "bridge cloud". */
+export const keptQueueCost = (node: Parts<"sessions">, zone: string, owner: string): Cost =>
+  queueCost(node, "keeps", zone, `of ${owner} until it returns, or until you discard them`)
 
 const noLimits: Amount = { messages: Infinity, bytes: Infinity }
 

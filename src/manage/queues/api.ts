@@ -7,7 +7,7 @@ import { changeOfOne, declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { MessageProperties } from "../messages/api.ts"
 import { tenantOfRow, tenantQuery } from "../pages.ts"
-import { deletionQuery, preview } from "../preview/api.ts"
+import { aboutPreview, deletionQuery, preview, previewQuery } from "../preview/api.ts"
 import { jointPreview } from "../preview/Preview.ts"
 import { shownPayloadFields } from "../retained/api.ts"
 
@@ -89,7 +89,7 @@ export const KeptQueue = Schema.Struct({
 
 export const KeptQueueList = Schema.Struct({ queues: Schema.Array(KeptQueue), missing })
 
-export const DiscardedQueue = Schema.Struct({ messages: Schema.Int, missing })
+export const DiscardedQueue = Schema.Struct({ messages: Schema.Int, preview, missing })
 
 export type KeptQueue = typeof KeptQueue.Type
 export type KeptQueueList = typeof KeptQueueList.Type
@@ -179,9 +179,14 @@ export const QueuesApi = group("queues", {
       "The bridge or message rule that has the name of the removed one sends the messages to its own target.",
     combining: alone
   })),
-  HttpApiEndpoint.delete("discard", "/kept/:name", { ...ofKept, success: DiscardedQueue, error }).pipe(declared({
-    summary: "Discard a kept queue",
-    description: "Deletes its messages, and returns their number. That is 0 if there is no such queue.",
-    combining: merged<DiscardedQueue>("members", (all) => ({ messages: sumOf(all, ({ messages }) => messages) }))
-  }))
+  HttpApiEndpoint.delete("discard", "/kept/:name", { ...ofKept, query: previewQuery, success: DiscardedQueue, error })
+    .pipe(declared({
+      summary: "Discard a kept queue",
+      description:
+        `Deletes its messages, and returns their number. That is 0 if there is no such queue. ${aboutPreview}`,
+      combining: merged<DiscardedQueue>("members", (all, byNode) => ({
+        messages: sumOf(all, ({ messages }) => messages),
+        preview: jointPreview(byNode)
+      }))
+    }))
 ])

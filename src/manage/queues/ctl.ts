@@ -14,7 +14,7 @@ import {
 } from "../../base/terminal/flags.ts"
 import { aligned, bytesText, plain, timeText } from "../../base/terminal/render.ts"
 import { ask, askAndPrint, inHelp, print, wrongUsage } from "../ctl/subcommand.ts"
-import { previewFlags, withPreview } from "../preview/ctl.ts"
+import { previewAndChange, previewFlags, withPreview } from "../preview/ctl.ts"
 import type { KeptQueueList, QueueDeletion, QueueDeletionQuery, QueuedMessage, QueuePage, QueueQuery } from "./api.ts"
 import { withPart } from "./deleteInParts.ts"
 
@@ -168,13 +168,21 @@ const resume = Command.make(
     )
 ).pipe(Command.withDescription("Send a kept queue to the target that its name has now"))
 
-const discard = Command.make("discard", ofKept, (params) =>
-  Effect.gen(function* () {
-    const discarded = yield* ask((api) => api.queues.discard({ params }))
-    if (discarded.messages > 0) return yield* print(discarded, ({ messages }) => [`deleted messages: ${messages}`])
-    const line = `emqttd: there is no kept queue ${plain(params.name)}. See: emqttd ctl queues kept`
-    return yield* exitWith(ExitCode.Refused, [line], "NotFound")
-  })).pipe(Command.withDescription("Delete a kept queue with its messages"))
+const discard = Command.make(
+  "discard",
+  { ...ofKept, ...previewFlags },
+  ({ name, ...flags }) =>
+    Effect.gen(function* () {
+      const discarded = yield* previewAndChange(
+        flags,
+        (query) => ask((api) => api.queues.discard({ params: { name }, query }))
+      )
+      if (discarded === undefined) return
+      if (discarded.messages > 0) return yield* print(discarded, ({ messages }) => [`deleted messages: ${messages}`])
+      const line = `emqttd: there is no kept queue ${plain(name)}. See: emqttd ctl queues kept`
+      return yield* exitWith(ExitCode.Refused, [line], "NotFound")
+    })
+).pipe(Command.withDescription("Delete a kept queue with its messages"))
 
 export const queuesCommand = Command.make("queues").pipe(
   Command.withDescription("Show and delete the messages that wait for a session or a shared group"),

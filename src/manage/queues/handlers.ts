@@ -76,7 +76,7 @@ export const handlers: Handlers<typeof QueuesApi, Needs> = (node) => {
   return {
     kept: () => Effect.sync(() => ({ queues: listKept(node) })),
     resume: ({ params }) => resumeKept(node, params.name),
-    discard: ({ params }) => discardKept(node, params.name),
+    discard: ({ params, query }) => discardKept(node, params.name, query),
     ofSession: ({ params, query }) =>
       Effect.flatMap(ofSession(params.clientId, query), (one) => show(node, one, query)),
     deleteOfSession: ({ params, query }) =>

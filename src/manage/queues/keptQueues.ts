@@ -8,6 +8,9 @@ import { endInStore } from "../../broker/session/life/end.ts"
 import { generationOf, isBridgeZone } from "../../config/sessionIds.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { NotFound, refuse } from "../errors.ts"
+import type { PreviewQuery } from "../preview/api.ts"
+import { previewOf } from "../preview/Preview.ts"
+import { requireConfirmed } from "../preview/previewChange.ts"
 import { changedNothing, commitChange, requireWritable } from "../server/Handlers.ts"
 import type { Parts } from "../server/NodeParts.ts"
 import { askSession } from "../sessions/handlers.ts"
@@ -55,10 +58,18 @@ export const resumeKept = Effect.fnUntraced(function* (node: Changing, name: str
 })
 
 /** In a cluster the queue stays marked as kept, because a node that is down may have a part of it. */
-export const discardKept = Effect.fnUntraced(function* (node: Changing, name: string) {
+export const discardKept = Effect.fnUntraced(function* (node: Changing, name: string, query: PreviewQuery) {
   const { kept } = node.sessions
+  const parts = kept.waiting.filter((one) => queueNameOf(one) === name)
+  const responseWith = (count: number) => ({
+    messages: count,
+    preview: previewOf([{ effect: "deletes", of: "queued_messages", count, detail: `of kept queue ${name}` }])
+  })
+  const foreseen = responseWith(sumOf(parts, ({ pending }) => pending))
+  if (query.dry_run === "true") return yield* Effect.as(changedNothing, foreseen)
+  yield* requireConfirmed(foreseen.preview, query.confirm)
   let messages = 0
-  for (const session of kept.waiting.filter((one) => queueNameOf(one) === name)) {
+  for (const session of parts) {
     messages += yield* askSession<number>((respond) => {
       const run = () => {
         if (!kept.waiting.includes(session)) return respond(0)
@@ -70,9 +81,9 @@ export const discardKept = Effect.fnUntraced(function* (node: Changing, name: st
       session.command({ _tag: "Step", run, onEnded: () => respond(0) })
     })
   }
-  if (messages === 0) return yield* Effect.as(changedNothing, { messages })
+  if (messages === 0) return yield* Effect.as(changedNothing, responseWith(0))
   const { generation, zone } = partsOf(name)
   if (node.clusteredNode === undefined) kept.resume(zone, generation)
   yield* commitChange(node, "kept queue discarded by the administrator", { queue: name, messages })
-  return { messages }
+  return responseWith(messages)
 })

@@ -1,6 +1,7 @@
 // The dry run of a change says which data the change would delete.
 import { expect, it, onTestFinished } from "vitest"
 import { BrokerCluster } from "../../cluster/BrokerCluster.ts"
+import { adminCall } from "../../support/adminCall.ts"
 import { freePort } from "../../support/freePort.ts"
 import { fromToml } from "../../support/fromToml.ts"
 import { patch } from "./calls.ts"
@@ -34,9 +35,11 @@ it("a dry run counts the messages that a change deletes", async () => {
     .not.toMatch(/message/)
   expect(await effects({ set: { "streams.s.max_bytes": "1MiB" } })).toMatch(/^deletes 1 message .* stream s$/)
   expect(await effects({ unset: ["streams.s"] })).toMatch(/may delete 3 messages \(1.1 MiB\) of stream s as they/)
-  expect(await effects({ unset: ["bridges.b"] })).toMatch(/may delete 3 messages .* bridge b after 7 days/)
-  expect(await effects({ set: { "bridges.b.topics": [{ filter: "u" }] } })).toMatch(/may delete 3 .* bridge b/)
-  expect(await effects({ unset: ["message_rules.r"] })).toMatch(/may delete 3 messages .* message rule r/)
+  expect(await effects({ unset: ["bridges.b"] })).toMatch(/^keeps 3 messages .* of bridge b until/)
+  expect(await effects({ set: { "bridges.b.topics": [{ filter: "u" }] } })).toBe("")
+  expect(await effects({ set: { "bridges.b.topics": [{ filter: "t/#", max_age: "1s" }] } }))
+    .toMatch(/^may delete 3 .* bridge b/)
+  expect(await effects({ unset: ["message_rules.r"] })).toMatch(/^keeps 3 messages .* of message rule r until/)
   expect(await effects({ set: { "queue.capacity": 2 } })).toMatch(/may delete 3 messages .* in queues above/)
   expect(await effects({ set: { "session.persistent_expiry": "1h" } }))
     .toMatch(/^may delete 1 session whose clients stay away for another 1h\nmay delete 1 message /)
@@ -45,4 +48,12 @@ it("a dry run counts the messages that a change deletes", async () => {
     timeout: 30_000
   })
     .toMatch(/deletes 3 messages .* stream s\nmay delete 3 retained messages/)
+
+  await patch(node, { unset: ["bridges.b"] })
+  const discard = async (query: string) =>
+    (await adminCall(node, "DELETE", `/api/v1/queues/kept/bridge:b?${query}`)).body
+  await expect.poll(() => discard("dry_run=true"), { timeout: 30_000 })
+    .toMatchObject({ preview: { deletes: 3, needs_confirmation: true } })
+  expect(await discard("confirm=nothing")).toMatchObject({ code: "costs_more" })
+  expect(await discard("")).toMatchObject({ messages: 3, preview: { deletes: 3 } })
 })
