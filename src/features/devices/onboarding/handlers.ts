@@ -368,8 +368,13 @@ function* planImport(
   const unknown = `There was no time to compare ${
     counted(uncompared, "password")
   }. The import compares them, and changes only those that differ.`
+  const freed = rows.filter(({ changes, device }) => changes?.includes("topics") && device.topics?.length === 0).length
+  const unlimited = `An empty cell deletes the limit on the topics of ${
+    counted(freed, "user")
+  }, so only the other access rules apply. To avoid that, fill in or delete the column topics.`
   const warnings = [
     ...read.warnings,
+    ...freed === 0 ? [] : [unlimited],
     ...earlier.length === 0 ? [] : [denials],
     ...bound === 0 ? [] : [binding],
     ...uncompared === 0 ? [] : [unknown]

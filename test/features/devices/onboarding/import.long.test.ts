@@ -270,7 +270,9 @@ it("deletes the values of emptied cells, but keeps a password and the columns th
   await ctl("name\na\nb\n", "--existing", "update")
   assert.isFalse(await mayPublish("a", "other"))
   const emptied = `${head}a,,,,,\n`
-  assert.match((await ctl(emptied, "--existing", "update", "--dry-run")).stdout, /update client_id,topics,note,tags +a/)
+  const { stderr, stdout } = await ctl(emptied, "--existing", "update", "--dry-run")
+  assert.match(stdout, /update client_id,topics,note,tags +a/)
+  assert.include(stderr, "deletes the limit on the topics of 1 user")
   await ctl(emptied, "--existing", "update")
   await login("a", "one", "another")
   assert.deepStrictEqual([await mayPublish("a", "other"), await mayPublish("b", "other")], [true, false])
