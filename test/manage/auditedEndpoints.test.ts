@@ -95,6 +95,7 @@ it("only these endpoints are exempt", () => {
     "node.previewReload",
     "receipts.publish",
     "requests.send",
+    "rules.previewReload",
     "trials.rule",
     "trials.table"
   ])

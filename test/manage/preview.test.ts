@@ -1,5 +1,8 @@
 // The preview of a change: its counts are those of the real change, over all nodes, and a confirmed deletion deletes
 // only what was counted.
+import * as fs from "node:fs"
+import * as os from "node:os"
+import * as path from "node:path"
 import { expect, it, onTestFinished } from "vitest"
 import { exceeds, previewOf } from "../../src/manage/preview/Preview.ts"
 import { runInProcess } from "../cli/runInProcess.ts"
@@ -70,6 +73,21 @@ it("counts a subscription that loses some topics, again when it loses all, and n
     (await call(a, "POST", "rules", { rule: { effect: "deny", topics: [topic] } })).preview.silences
   expect([await silences("house/vault"), await silences("garden"), await silences("house/#"), await silences("#")])
     .toEqual([1, 0, 1, 0])
+})
+
+it("counts what a changed file of access rules silences, and reports its errors", async () => {
+  const file = path.join(fs.mkdtempSync(path.join(os.tmpdir(), "rules-")), "acl.toml")
+  onTestFinished(() => fs.rmSync(path.dirname(file), { recursive: true }))
+  const write = (effect: string) => fs.writeFileSync(file, `[[rules]]\neffect = "${effect}"\ntopics = ["vault"]\n`)
+  write("allow")
+  const [a] = await start(`[authorization]\nsources = [{ type = "file", path = ${JSON.stringify(file)} }]`, "a")
+  await leave(a, "away", "vault")
+  write("perhaps")
+  expect(await ctl(a, "acl reload --dry-run")).toMatchObject({ code: 1, stderr: expect.stringContaining("acl.toml") })
+  write("deny")
+  expect((await ctl(a, "acl reload --dry-run")).stdout).toContain("nothing was changed\nsilences 1 subscription ")
+  expect((await ctl(a, "acl reload")).stdout).toContain("read again\nsilences 1 subscription ")
+  expect((await ctl(a, "acl reload")).stdout).not.toContain("silences")
 })
 
 it("counts what settings silence, and the clients and delayed messages of a ban or a user", async () => {

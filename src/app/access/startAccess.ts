@@ -107,14 +107,10 @@ export const startAccess = Effect.fn("startAccess")(function* (
   const replaceRules = (next: Settings) =>
     Effect.map(rules.read(next), (read) => void (rules.inForce.authorization = read.replacing(builtIn.rules.set)))
   const tryOutRules = (next: Settings) =>
-    rules.tryOut(next).pipe(
-      Effect.map((read): InForce => ({
-        authorization: read.replacing(builtIn.rules.set),
-        ...(rules.inForce.fence !== undefined || next.tenants.createsAtLogin) && { fence: fenceOf(next) }
-      })),
-      // The former ones stay in force then.
-      Effect.catchTag("RulesInvalid", () => Effect.undefined)
-    )
+    Effect.map(rules.tryOut(next), (read): InForce => ({
+      authorization: read.replacing(builtIn.rules.set),
+      ...(rules.inForce.fence !== undefined || next.tenants.createsAtLogin) && { fence: fenceOf(next) }
+    }))
   live.beforeChange(Effect.fnUntraced(function* ({ next, refuse }) {
     yield* Effect.catch(replaceRules(next), ({ errors }) => refuse("access rules", errors))
     builtIn.change(next)

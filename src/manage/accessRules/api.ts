@@ -1,10 +1,11 @@
 // The endpoints for the access rules in the node's store. All nodes of a cluster have the same ones.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
-import { alone, everyone } from "../combining.ts"
+import { alone, everyone, merged } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { aboutPreview, DryRun, preview, previewedChange, previewQuery } from "../preview/api.ts"
+import { jointPreview } from "../preview/Preview.ts"
 import { dryRunWait } from "../timeLimits.ts"
 
 /** A rule with the same keys as `[[rules]]` in a rule file. */
@@ -120,6 +121,14 @@ export const RulesApi = group("rules", {
     summary: "Read the rule files again",
     description: "If a file is invalid, the former rules stay in force.",
     combining: everyone("workers")
+  })),
+  HttpApiEndpoint.post("previewReload", "/reload/dry-run", { success: DryRun, error: Refused }).pipe(declared({
+    summary: "Say what reading the rule files again would cost",
+    description: "Reads the files and changes nothing. Returns their errors, or the preview.",
+    unaudited: "it changes nothing",
+    combining: merged<DryRun>("workers", (_, byNode) => ({ dry_run: true, preview: jointPreview(byNode) }), {
+      addsMissing: false
+    })
   })),
   HttpApiEndpoint.delete("remove", "/:number", { params: { number: Schema.FiniteFromString }, ...previewedChange })
     .pipe(

@@ -11,7 +11,10 @@ import { aligned, plain } from "../../base/terminal/render.ts"
 import { enableCommand, enableFlag, offerActivation } from "../activation/ctl.ts"
 import { ask, askAndPrint, inHelp, print, wrongUsage } from "../ctl/subcommand.ts"
 import {
+  asksPerson,
+  confirmCosts,
   costLines,
+  dryRunLines,
   previewAndChange,
   type PreviewFlags,
   previewFlags,
@@ -233,10 +236,15 @@ const remove = Command.make(
     })
 ).pipe(Command.withDescription("Remove a rule"))
 
-const reload = Command.make("reload", {}, () =>
+const reload = Command.make("reload", previewFlags, (flags) =>
   Effect.gen(function* () {
+    if (flags.isDryRun) return yield* askAndPrint((api) => api.rules.previewReload(), dryRunLines)
+    // The reload itself reports an error in a file, and it also works on a node that has no previews.
+    const foresee = ask((api) => Effect.orElseSucceed(api.rules.previewReload(), () => ({ preview: undefined })))
+    if (yield* asksPerson(flags)) yield* confirmCosts(() => foresee)
+    const { preview } = yield* foresee
     yield* ask((api) => api.rules.reload())
-    yield* print({ reloaded: true }, () => ["access rules read again"])
+    yield* print({ reloaded: true, preview }, () => ["access rules read again", ...costLines({ preview })])
   })).pipe(
     Command.withDescription(
       "Read the files of authorization.sources again. If one has an error, all former rules stay in force."

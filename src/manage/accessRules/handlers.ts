@@ -11,6 +11,8 @@ import type { LogFields } from "../../metrics/EventLog.ts"
 import type { QoS } from "../../mqtt/Packet.ts"
 import { parseSharedFilter, validateTopicFilter, validateTopicName } from "../../mqtt/Topic.ts"
 import { asRefused, Invalid, refuse, Refused } from "../errors.ts"
+import { costsOfRuleFiles } from "../preview/costsOf.ts"
+import { previewOf } from "../preview/Preview.ts"
 import { previewChange, previewed, type PreviewingNode, unlessDryRun } from "../preview/previewChange.ts"
 import {
   auditChange,
@@ -42,7 +44,7 @@ type Needs = Parts<
 
 const rulesPerPage = 100
 
-export const handlers: Handlers<typeof RulesApi, Needs & PreviewingNode> = (node) => ({
+export const handlers: Handlers<typeof RulesApi, Needs & PreviewingNode & Parts<"tryOutRules">> = (node) => ({
   list: () => Effect.map(flaggedRules(node, 0, Infinity), ({ rules }) => rules),
   page: ({ query: { skip = 0 } }) => flaggedRules(node, Math.max(0, Math.floor(skip)), rulesPerPage),
   change: Effect.fnUntraced(function* ({ params: { number }, payload, query }) {
@@ -70,6 +72,11 @@ export const handlers: Handlers<typeof RulesApi, Needs & PreviewingNode> = (node
     yield* logChange(node, "reload of the access rules requested")
     yield* Effect.mapError(node.reloadRules(), asRefused)
   }),
+  previewReload: () =>
+    costsOfRuleFiles(node, node.currentSettings).pipe(
+      Effect.mapError(asRefused),
+      Effect.map((costs) => ({ dry_run: true as const, preview: previewOf(costs) }))
+    ),
   remove: Effect.fnUntraced(function* ({ params: { number }, query }) {
     yield* findRule(node, number)
     const preview = yield* previewRules(node, { changed: [{ number, table: null }] })

@@ -22,6 +22,7 @@ import { tenantNameOf } from "../../config/tenantNames.ts"
 import { accessStateOf, subjectOf } from "../accessRules/decideAccess.ts"
 import type { SettingsHost } from "../config/stored/SettingsHost.ts"
 import { Scope } from "../Scope.ts"
+import type { Parts } from "../server/NodeParts.ts"
 import { atMost } from "../server/pageResponse.ts"
 import type { Cost } from "./api.ts"
 import type { CountingNode, RecordChange } from "./Change.ts"
@@ -54,15 +55,24 @@ export const closingListeners = ({ listeners }: Pick<CountingNode, "listeners">,
 const costsOfSettings = Effect.fnUntraced(function* (node: CountingNode, { host, settings }: SettingsChange) {
   const closing = closingListeners(host, settings)
   const revoked = yield* host.countRevoked(settings)
-  // Each change reads the files of access rules again, so they may differ although their settings do not.
-  const rules = node.sessions.clientCount + node.delayed.size === 0 ? undefined : yield* host.tryOutRules(settings)
+  // Each change reads the files of access rules again, so they may differ although their settings do not. If one has
+  // an error, the former rules stay in force.
+  const ofFiles = node.sessions.clientCount + node.delayed.size === 0
+    ? []
+    : yield* Effect.catchTag(costsOfRuleFiles(host, settings), "RulesInvalid", () => Effect.succeed([]))
   return [
     ...closing.map(({ connections, name }) => disconnects(connections, `of listener ${name}`)),
     disconnects(revoked, refusedClients),
-    ...rules === undefined ? [] : yield* inTimeSlices(ofRules(node, new Scope(), () => true, () => just(rules))),
+    ...ofFiles,
     ...yield* lossesOfSettings(host, settings)
   ]
-}, Effect.scoped)
+})
+
+export const costsOfRuleFiles = (node: CountingNode & Parts<"tryOutRules">, settings: Settings) =>
+  Effect.scoped(Effect.flatMap(
+    node.tryOutRules(settings),
+    (rules) => inTimeSlices(ofRules(node, new Scope(), () => true, () => just(rules)))
+  ))
 
 // oxlint-disable-next-line require-yield -- The value is there already.
 function* just<A>(value: A): Steps<A> {

@@ -11,6 +11,7 @@ import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
 import type { LoginLinks } from "../../access/keys/LoginLinks.ts"
 import type { Leaks } from "../../access/leaks/Leaks.ts"
 import type { Removals } from "../../access/removal/Removals.ts"
+import type { InForce } from "../../access/rules/Authorization.ts"
 import type { RulesInvalid } from "../../access/rules/loadRules.ts"
 import type { RuleDatabase } from "../../access/rules/RuleDatabase.ts"
 import type { Scram } from "../../access/scram/Scram.ts"
@@ -174,6 +175,8 @@ export interface NodeParts extends ClusterParts {
   readonly reloadCertificates: Effect.Effect<void>
   /** Reads the access rules again, and applies them to connected clients too. */
   readonly reloadRules: () => Effect.Effect<void, RulesInvalid>
+  /** Reads the access rules of these settings, without putting them in force. */
+  readonly tryOutRules: (settings: Settings) => Effect.Effect<InForce, RulesInvalid, Scope.Scope>
   readonly state: NodeState
   readonly api: NodeApi
   readonly requestLimits: RequestLimits

@@ -1,13 +1,21 @@
 // The parts of the broker that the files of this folder use.
-import type { Effect, Scope } from "effect"
-import type { InForce } from "../../../access/rules/Authorization.ts"
+import type { Effect } from "effect"
 import type { Settings } from "../../../config/Settings.ts"
 import type { Reloaded } from "../../node/api.ts"
 import type { CountingNode } from "../../preview/Change.ts"
 import type { Parts } from "../../server/NodeParts.ts"
 
 type Needs = Parts<
-  "clusteredNode" | "engine" | "extensions" | "features" | "groups" | "memory" | "retainer" | "services" | "tenants"
+  | "clusteredNode"
+  | "engine"
+  | "extensions"
+  | "features"
+  | "groups"
+  | "memory"
+  | "retainer"
+  | "services"
+  | "tenants"
+  | "tryOutRules"
 >
 
 export interface SettingsHost extends CountingNode, Needs {
@@ -19,6 +27,4 @@ export interface SettingsHost extends CountingNode, Needs {
   readonly change: (settings: Settings) => Effect.Effect<Reloaded>
   /** Counts the clients that these settings would disconnect, although their listener stays open. */
   readonly countRevoked: (settings: Settings) => Effect.Effect<number>
-  /** Reads the access rules of these settings, without putting them in force. Undefined if they have an error. */
-  readonly tryOutRules: (settings: Settings) => Effect.Effect<InForce | undefined, never, Scope.Scope>
 }
