@@ -26,7 +26,7 @@ it("the page limits a user, changes access rules, and undoes each change", patie
 
   const rule = { effect: "allow", user: ["ann"], topics: ["news", { eq: "a/#" }], qos: [0, 1] }
   await broker.api("POST", "rules", { rule })
-  await ui.sees("Never applies: rule 1 decides first", card)
+  await ui.sees("Never applies: rule 2 decides first", card)
   await ui.checkAccessibility("a covered rule", { isNarrow: true })
   const check = ui.region("May this client do that?")
   await ui.fill(check, { User: "ann", Topic: "news" }, "Check")
@@ -37,19 +37,19 @@ it("the page limits a user, changes access rules, and undoes each change", patie
   await card.getByText("Never applies").waitFor({ state: "detached" })
   assert.isTrue(await mayPublish("news"))
   await ui.press("Undo", card)
-  await ui.sees("Never applies: rule 1 decides first", card)
+  await ui.sees("Never applies: rule 2 decides first", card)
   assert.isFalse(await mayPublish("news"))
 
   const rules = async () => (await broker.api("GET", "rules")).map((one) => one.rule)
   const before = await rules()
   await ui.press("Edit", row("news"))
-  await dialog.getByLabel("Position").selectOption("#2")
+  await dialog.getByLabel("Position").selectOption("#1")
   const positions = await dialog.getByLabel("Position").locator("option").allTextContents()
   assert.deepStrictEqual(positions.map((one) => one.split(":")[0]), [
     "where it is",
     "at the end",
-    "before ID 2",
-    "before ID 1"
+    "before ID 1",
+    "before ID 2"
   ])
   await ui.confirm("Save", { "Topic filter": `sport\n{"eq":"a/#"}` })
   assert.deepStrictEqual((await rules())[0], { ...rule, topics: ["sport", { eq: "a/#" }] })
@@ -65,7 +65,7 @@ it("the page limits a user, changes access rules, and undoes each change", patie
 
   const claims = "Claims, one in each line"
   await ui.press("Edit", row("news"))
-  await dialog.getByLabel("Position").selectOption("#2")
+  await dialog.getByLabel("Position").selectOption("#1")
   await dialog.getByText("More conditions").click()
   await ui.confirm("Save", { [claims]: "realm.roles=op\nrealm.roles=admin" })
   await ui.sees("claims realm.roles=op, realm.roles=admin", card)

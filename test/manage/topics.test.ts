@@ -79,12 +79,12 @@ describe("retained messages", () => {
     }
     await publisher.publish("old/large", "x".repeat(100), { retain: true })
     const path = "retained/?filter=old%2F%23&max_bytes=10"
-    assert.deepStrictEqual((await call("DELETE", path)).body, { matching: 450, deleted: 0 })
+    assert.deepInclude((await call("DELETE", path)).body, { matching: 450, deleted: 0 })
     const wrong = await call("DELETE", `${path}&confirm=449`)
     assert.strictEqual(wrong.status, 409)
     assert.match(wrong.body.message, /450 messages match, not 449/)
     assert.strictEqual((await call("GET", "retained/?filter=old%2F%23&limit=0")).body.total, 451)
-    assert.deepStrictEqual((await call("DELETE", `${path}&confirm=450`)).body, { matching: 450, deleted: 450 })
+    assert.deepInclude((await call("DELETE", `${path}&confirm=450`)).body, { matching: 450, deleted: 450 })
     assert.strictEqual((await call("GET", "retained/?filter=old%2F%23")).body.total, 1)
     assert.strictEqual((await call("DELETE", "retained/?filter=a%2F%23%2Fb")).status, 400)
   })

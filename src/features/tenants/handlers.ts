@@ -45,6 +45,7 @@ export const handlers: Handlers<typeof TenantsApi, Needs & PreviewingNode> = (no
   show: ({ params: { name } }) =>
     Effect.map(findTenant(node, name), (tenant) => ({ ...asListed(tenant), default_quotas: defaultQuotas(node) })),
   change: Effect.fnUntraced(function* ({ params: { name }, payload: { quotas = {}, suspended }, query }) {
+    yield* requireWritable(node)
     const before = yield* findTenant(node, name)
     const { history_bytes: historyBytes = 0 } = yield* changedQuotas(before.quotas, quotas)
     const tenant = { key: keyOfTenant(before), isSuspended: suspended === true, historyBytes }

@@ -48,6 +48,7 @@ export const handlers: Handlers<typeof RulesApi, Needs & PreviewingNode & Parts<
   list: () => Effect.map(flaggedRules(node, 0, Infinity), ({ rules }) => rules),
   page: ({ query: { skip = 0 } }) => flaggedRules(node, Math.max(0, Math.floor(skip)), rulesPerPage),
   change: Effect.fnUntraced(function* ({ params: { number }, payload, query }) {
+    yield* requireWritable(node)
     const former = yield* findRule(node, number)
     const { before = number, rule: table = former } = payload
     const added = table === null ? [] : [{ table, before: before ?? undefined }]
@@ -57,10 +58,9 @@ export const handlers: Handlers<typeof RulesApi, Needs & PreviewingNode & Parts<
   }),
   test: ({ query }) => testAccess(node, query),
   add: Effect.fnUntraced(function* ({ payload: { before, rule }, query }) {
+    yield* requireWritable(node)
     const preview = yield* previewRules(node, { added: [{ table: rule, before }] })
-    if (!(yield* unlessDryRun(query, preview, Effect.as(requireWritable(node), true)))) {
-      return { dry_run: true as const, preview }
-    }
+    if (!(yield* unlessDryRun(query, preview, Effect.succeed(true)))) return { dry_run: true as const, preview }
     const added = node.builtIn.rules.add(rule, before)
     if (added instanceof InputError) return yield* refuse(added.reason)
     const asked = asksBuiltInRules(node)
@@ -78,6 +78,7 @@ export const handlers: Handlers<typeof RulesApi, Needs & PreviewingNode & Parts<
       Effect.map((costs) => ({ dry_run: true as const, preview: previewOf(costs) }))
     ),
   remove: Effect.fnUntraced(function* ({ params: { number }, query }) {
+    yield* requireWritable(node)
     yield* findRule(node, number)
     const preview = yield* previewRules(node, { changed: [{ number, table: null }] })
     return yield* previewed(query, preview, changeRule(node, number, { rule: null }))

@@ -133,6 +133,7 @@ export const handlers: Handlers<typeof AccountsApi, Needs> = (node) => {
       yield* Effect.promise(() => awaitReplicas(node.clusteredNode))
     }),
     remove: Effect.fnUntraced(function* ({ params, query }) {
+      yield* requireWritable(node)
       const account = yield* find(params.name)
       const { name } = account
       const preview = previewOf([], { lock_outs: lockOutsOfAccount(node, yield* CurrentPrincipal, account) })
@@ -140,7 +141,6 @@ export const handlers: Handlers<typeof AccountsApi, Needs> = (node) => {
         query,
         preview,
         Effect.gen(function* () {
-          yield* requireWritable(node)
           yield* orNotFound(accounts.remove(name), noAccount(name))
           if (query.keys === "delete") {
             yield* removeKeysOf(node, yield* ownScope, principalNameOf({ by: "account", name }))

@@ -29,6 +29,7 @@ export const handlers: Handlers<typeof BansApi, Needs & PreviewingNode> = (node)
     }))
   },
   add: Effect.fnUntraced(function* ({ payload, query }) {
+    yield* requireWritable(node)
     const ban = yield* banOf(node, payload)
     const lockOuts = lockOutsOfBan(yield* CurrentPrincipal, ban)
     const preview = yield* previewChange(node, { ban: { kind: ban.kind, value: ban.value } }, lockOuts)

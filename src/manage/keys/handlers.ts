@@ -44,6 +44,7 @@ type Needs = Parts<
 export const handlers: Handlers<typeof KeysApi, Needs> = (node) => {
   const { keys } = node.builtIn
   const remove = Effect.fnUntraced(function* (given: string, query: PreviewQuery) {
+    yield* requireWritable(node)
     const scope = yield* ownScope
     const name = scope.qualified(given)
     const noKey = `there is no key ${given} in the store`
@@ -53,7 +54,6 @@ export const handlers: Handlers<typeof KeysApi, Needs> = (node) => {
       query,
       preview,
       Effect.gen(function* () {
-        yield* requireWritable(node)
         const { batch } = yield* orNotFound(keys.remove(name), noKey)
         yield* commitChange(node, "API key removed", { key: name }, batch)
       })

@@ -95,6 +95,7 @@ export const handlers: Handlers<typeof UsersApi, Needs & PreviewingNode> = (node
       Effect.flatMap(confined(payload), (wanted) => auditInBulk(node, generateUsers(node, wanted))),
     add: ({ payload }) => Effect.flatMap(confined(payload), (wanted) => addUser(node, wanted)),
     change: Effect.fnUntraced(function* ({ params, payload: { client_id: clientId, disabled: isDisabled }, query }) {
+      yield* requireWritable(node)
       const { scope, user } = yield* find(params.name)
       const before = yield* orNotFound(user, noUser(params.name))
       const error = typeof clientId === "string" ? bindingError(node, before.name, clientId) : undefined
