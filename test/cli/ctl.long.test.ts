@@ -261,7 +261,11 @@ describe("emqttd ctl", () => {
       "--data",
       "node"
     )
-    assert.match(added.stdout, /^banned: client bad\/\+\\u001b, until 20\S+Z\n$/, added.stderr)
+    assert.match(
+      added.stdout,
+      /^banned: client bad\/\+\\u001b, until 20\S+Z\ndisconnects 1 client [^\n]*\n$/,
+      added.stderr
+    )
     await client.receive("disconnect", { reasonCode: 0x98 })
     assert.strictEqual((await ask("bans", "add", "address", "10.1.2.3/8")).code, 0)
     const list = await ask("bans", "list")

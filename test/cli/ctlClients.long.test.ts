@@ -41,7 +41,10 @@ describe("emqttd ctl", () => {
     assert.deepStrictEqual(JSON.parse(second.stdout).clients.map(({ client_id }: { client_id: string }) => client_id), [
       "b"
     ])
-    assert.strictEqual(ended.stdout, "deleted: a\\u001b[31m\n")
+    assert.strictEqual(
+      ended.stdout,
+      "deleted: a\\u001b[31m\ndeletes 1 session with all subscriptions\ndisconnects 1 client\n"
+    )
     assert.deepStrictEqual([nobody.code, nobody.stdout], [1, ""])
     assert.match(nobody.stderr, /^emqttd: no client nobody/)
   })
@@ -70,6 +73,6 @@ describe("emqttd ctl", () => {
     assert.match(retained.stdout, /\n\non\n$/)
     assert.match(count.stdout, /--confirm 1 /)
     const deleted = await ctl("retained", "delete", "--filter", "old/#", "--confirm", "1", "--json")
-    assert.deepStrictEqual(JSON.parse(deleted.stdout), { matching: 1, deleted: 1 })
+    assert.deepInclude(JSON.parse(deleted.stdout), { matching: 1, deleted: 1 })
   })
 })

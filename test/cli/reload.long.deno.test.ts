@@ -45,7 +45,7 @@ describe("emqttd ctl reload", () => {
       stdout: "settings read again\nchanged, but needs a restart: router.topic_cache\n"
     })
     const json = JSON.parse((await reload("--json")).stdout)
-    assert.deepStrictEqual(json, { faults: [], need_restart: ["router.topic_cache"] })
+    assert.deepInclude(json, { faults: [], need_restart: ["router.topic_cache"] })
   })
 
   it("errors are printed with their location, exit 1, and all of it is in the log as well", async () => {

@@ -80,7 +80,7 @@ it("counts what a changed file of access rules silences, and reports its errors"
   onTestFinished(() => fs.rmSync(path.dirname(file), { recursive: true }))
   const write = (effect: string) => fs.writeFileSync(file, `[[rules]]\neffect = "${effect}"\ntopics = ["vault"]\n`)
   write("allow")
-  const [a] = await start(`[authorization]\nsources = [{ type = "file", path = ${JSON.stringify(file)} }]`, "a")
+  const [a] = await start(`[authorization]\nsources = [{ type = "toml", path = ${JSON.stringify(file)} }]`, "a")
   await leave(a, "away", "vault")
   write("perhaps")
   expect(await ctl(a, "acl reload --dry-run")).toMatchObject({ code: 1, stderr: expect.stringContaining("acl.toml") })

@@ -5,17 +5,22 @@ import type { FeatureCosts } from "../../manage/feature/Feature.ts"
 import { keptQueueCost, queueCost } from "../../manage/preview/losses.ts"
 import type { BridgeTopic } from "./settings/bridges.ts"
 
-/** An entry with another filter may take topics that had no limit. */
-const lowersMaxAge = ({ filter, localPrefix, maxAgeMillis }: BridgeTopic, former: ReadonlyArray<BridgeTopic>) =>
-  maxAgeMillis !== Infinity &&
-  !former.some((one) => one.filter === filter && one.localPrefix === localPrefix && one.maxAgeMillis <= maxAgeMillis)
+/** A new filter may take over the messages of any former one. */
+const lowersMaxAge = (before: ReadonlyArray<BridgeTopic>, after: BridgeTopic): boolean => {
+  const outgoing = before.filter(({ direction }) => direction !== "in")
+  const same = outgoing.filter(({ filter, localPrefix }) =>
+    filter === after.filter && localPrefix === after.localPrefix
+  )
+  return after.direction !== "in" &&
+    (same.length > 0 ? same : outgoing).some(({ maxAgeMillis }) => after.maxAgeMillis < maxAgeMillis)
+}
 
 export const costsOf: FeatureCosts["costsOf"] = (node, next) =>
   Effect.sync(() =>
     node.currentSettings.bridges.flatMap(({ name, topics }) => {
       const [zone, after] = [bridgeZone(name), next.bridges.find((one) => one.name === name)]
       if (after === undefined) return [keptQueueCost(node, zone, `bridge ${name}`)]
-      return after.topics.some((one) => lowersMaxAge(one, topics))
+      return after.topics.some((one) => lowersMaxAge(topics, one))
         ? [queueCost(node, "may_delete", zone, `in the queue of bridge ${name}, if they exceed the new max_age`)]
         : []
     })

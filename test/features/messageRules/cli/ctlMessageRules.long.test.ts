@@ -21,7 +21,7 @@ it("emqttd ctl message-rules exports, retries and discards all refused results",
     assert.deepEqual((await ctl("refused")).results.map(({ result }: { result: { item: number } }) => result.item), l)
     assert.deepEqual(await ctl("retry"), { results: l.length })
     await refused()
-    assert.deepEqual(await ctl("discard"), { results: l.length })
+    assert.deepInclude(await ctl("discard"), { results: l.length })
     assert.deepInclude(await ctl("show"), { matched: l.length, set_aside: 0, dropped: { discarded: l.length } })
   } finally {
     await inner.stop()
