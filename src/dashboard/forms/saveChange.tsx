@@ -1,7 +1,7 @@
 // Makes a change of the stored settings, and shows its effect on each node before and after. A change that closes or
 // costs something needs a confirmation, which names what the dry run has found.
 import type { ConfigChange, ConfigChanged, NodeOutcome } from "../../manage/config/api.ts"
-import type { Preview } from "../../manage/preview/api.ts"
+import type { Preview } from "../../manage/preview/schemas.ts"
 import { previewLines, previewOfNodes } from "../../manage/preview/Preview.ts"
 import { send } from "../state/api.ts"
 import { isInUse } from "../state/inUse.ts"

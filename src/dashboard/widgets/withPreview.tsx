@@ -1,7 +1,7 @@
 // Makes a change after its dry run. If the change costs something, a dialog shows the preview first, and shows it again
 // if the change has come to delete more while the dialog was open.
 import type { ComponentChildren } from "preact"
-import type { Preview } from "../../manage/preview/api.ts"
+import type { Preview } from "../../manage/preview/schemas.ts"
 import { costsHaveGrown, exceeds, previewLines } from "../../manage/preview/Preview.ts"
 import { mayChange, send } from "../state/api.ts"
 import { change } from "../state/live.ts"

@@ -1,7 +1,7 @@
 // Says which dead letters of Kafka sources other settings would delete.
 import { Effect } from "effect"
 import type { FeatureCosts } from "../../manage/feature/Feature.ts"
-import type { Cost } from "../../manage/preview/api.ts"
+import type { Cost } from "../../manage/preview/schemas.ts"
 import { KafkaSourcesService } from "./source/KafkaSourcesService.ts"
 
 export const costsOf: FeatureCosts["costsOf"] = (node, next) =>

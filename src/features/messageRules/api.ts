@@ -7,7 +7,7 @@ import { sumOf } from "../../base/std/collections.ts"
 import { type All, joinByName, merged, missing, sumByName } from "../../manage/combining.ts"
 import { declared, group } from "../../manage/endpoint.ts"
 import { Invalid, NotFound, Refused } from "../../manage/errors.ts"
-import { aboutDeletion, deletionQuery, preview } from "../../manage/preview/api.ts"
+import { aboutDeletion, deletionQuery, preview } from "../../manage/preview/schemas.ts"
 import { jointPreview } from "../../manage/preview/Preview.ts"
 
 export const UnreadablePayload = Schema.Struct({

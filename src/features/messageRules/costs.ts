@@ -3,7 +3,7 @@ import { Effect } from "effect"
 import { ruleZone } from "../../config/sessionIds.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { FeatureCosts } from "../../manage/feature/Feature.ts"
-import type { Cost } from "../../manage/preview/api.ts"
+import type { Cost } from "../../manage/preview/schemas.ts"
 import { keptQueueCost, queueCost } from "../../manage/preview/losses.ts"
 import { MessageRulesService } from "./MessageRulesService.ts"
 
@@ -34,9 +34,11 @@ export const costsOf: FeatureCosts["costsOf"] = Effect.fnUntraced(function* (nod
 const ofFiles = Effect.fnUntraced(function* (former: Settings, next: Settings) {
   const costs: Array<Cost> = []
   for (const sink of next.sinks) {
-    const before = former.sinks.find(({ name, type }) => name === sink.name && type === "file")
-    if (sink.type !== "file" || before === undefined || before.maxFiles === sink.maxFiles) continue
-    const count = yield* Effect.promise(async () => (await import("./sinks/file/sink.ts")).countExcessFiles(sink))
+    const before = former.sinks.find(({ name }) => name === sink.name)
+    if (sink.maxFiles === 0 || before === undefined || before.maxFiles === sink.maxFiles) continue
+    const count = yield* Effect.promise(async () =>
+      (await import("./sinks/file/sink.ts")).countExcessFiles(sink, former.node.dataDir)
+    )
     if (count === 0) continue
     costs.push({ effect: "may_delete", of: "files", count, detail: `of sink ${sink.name} when its next file begins` })
   }

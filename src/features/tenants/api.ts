@@ -5,7 +5,7 @@ import { alone } from "../../manage/combining.ts"
 import { changeByName, declared, group } from "../../manage/endpoint.ts"
 import { Invalid, NotFound, Refused } from "../../manage/errors.ts"
 import { pageFields, pageQuery, paging } from "../../manage/pages.ts"
-import { aboutPreview, DryRun, preview, previewQuery } from "../../manage/preview/api.ts"
+import { aboutPreview, DryRun, preview, previewQuery } from "../../manage/preview/schemas.ts"
 
 export const ListedTenant = Schema.Struct({
   name: Schema.String,

@@ -4,7 +4,7 @@ import { HttpApiEndpoint } from "effect/http-api"
 import { alone, everyone, merged } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
-import { aboutPreview, DryRun, preview, previewedChange, previewQuery } from "../preview/api.ts"
+import { aboutPreview, DryRun, preview, previewedChange, previewQuery } from "../preview/schemas.ts"
 import { jointPreview } from "../preview/Preview.ts"
 import { dryRunWait } from "../timeLimits.ts"
 

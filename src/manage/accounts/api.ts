@@ -7,7 +7,7 @@ import { alone } from "../combining.ts"
 import { changeByName, declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { pageFields, pageQuery, paging, tenantOfRow, tenantQuery } from "../pages.ts"
-import { aboutPreview, previewedChange, previewQuery } from "../preview/api.ts"
+import { aboutPreview, previewedChange, previewQuery } from "../preview/schemas.ts"
 
 const ListedAccount = Schema.Struct({
   name: Schema.String,

@@ -5,7 +5,7 @@ import { alone } from "../combining.ts"
 import { changeOfOne, declared, group } from "../endpoint.ts"
 import { Invalid, Refused } from "../errors.ts"
 import { pageFields, pageQuery, paging, tenantQuery } from "../pages.ts"
-import { aboutPreview, DryRun, preview, previewQuery } from "../preview/api.ts"
+import { aboutPreview, DryRun, preview, previewQuery } from "../preview/schemas.ts"
 
 export const Ban = Schema.Struct({
   kind: Schema.Literals(["client_id", "user_name", "address"]),

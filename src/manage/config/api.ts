@@ -7,7 +7,7 @@ import { alone, missing } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { Foreseen } from "../node/api.ts"
-import { preview } from "../preview/api.ts"
+import { preview } from "../preview/schemas.ts"
 import { settingsWait } from "../timeLimits.ts"
 
 const Lines = Schema.Array(Schema.String)

@@ -6,7 +6,7 @@ import { holder, merged, mergedPages, missing } from "../combining.ts"
 import { changeOfOne, declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { nodeField, pageFields, pageQuery, paging, tenantOfRow, tenantQuery } from "../pages.ts"
-import { aboutDeletion, deletionQuery, preview } from "../preview/api.ts"
+import { aboutDeletion, deletionQuery, preview } from "../preview/schemas.ts"
 import { jointPreview } from "../preview/Preview.ts"
 import { shownPayloadFields } from "../retained/api.ts"
 

@@ -7,7 +7,7 @@ import { alone } from "../combining.ts"
 import { changeByName, declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { pageFields, pageQuery, paging, tenantOfRow, tenantQuery } from "../pages.ts"
-import { aboutPreview, previewedChange, previewQuery } from "../preview/api.ts"
+import { aboutPreview, previewedChange, previewQuery } from "../preview/schemas.ts"
 
 export const ListedKey = Schema.Struct({
   /** The user name for Basic authentication. That of a tenant's key is TENANT/NAME. */

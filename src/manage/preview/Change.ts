@@ -1,12 +1,9 @@
-// Describes a change whose costs are wanted, and declares the request by which a node asks its peers for theirs.
-import { Effect } from "effect"
+// Describes a change whose costs are wanted, and the parts of a node that count them.
 import type { Ban } from "../../access/bans/Ban.ts"
 import type { RuleEdits } from "../../access/rules/RuleDatabase.ts"
 import type { User } from "../../access/users/User.ts"
-import { requestKind } from "../../cluster/requests/RequestKind.ts"
 import type { TenantKey } from "../../config/tenantNames.ts"
 import type { Parts } from "../server/NodeParts.ts"
-import type { Cost } from "./api.ts"
 
 /** A change of the records that all nodes share. It travels as JSON. Settings travel as in SettingsPeers.ts. */
 export interface RecordChange {
@@ -33,14 +30,3 @@ export type CountingNode = Parts<
   | "sessions"
   | "streams"
 >
-
-export const costsRequest = requestKind<RecordChange, ReadonlyArray<Cost>>("costs of a change", {
-  limitMillis: 3_000,
-  maxForPeer: 16
-})
-
-export const serveCosts = (node: CountingNode & Parts<"clusteredNode">) =>
-  node.clusteredNode?.requests.serve(
-    costsRequest,
-    async (change) => Effect.runPromise((await import("./costsOf.ts")).costsOf(node, change))
-  )

@@ -3,7 +3,7 @@
 import { sumOf } from "../../base/std/collections.ts"
 import { bytesText, counted } from "../../base/std/text.ts"
 import type { Missing, NodeResponse } from "../combining.ts"
-import type { Cost, Preview } from "./api.ts"
+import type { Cost, Preview } from "./schemas.ts"
 
 /** The header with the preview, as JSON, of a change whose response has no body. */
 export const previewHeader = "emqttd-preview"

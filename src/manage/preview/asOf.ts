@@ -5,7 +5,7 @@ import { Buffer } from "node:buffer"
 import { readRoundedJson } from "../../base/platform/json/readJson.ts"
 import { Invalid, refuse } from "../errors.ts"
 import { nodeName, type Parts } from "../server/NodeParts.ts"
-import type { Cost, DeletionQuery } from "./api.ts"
+import type { Cost, DeletionQuery } from "./schemas.ts"
 import { previewOf } from "./Preview.ts"
 
 const readMark = Effect.fnUntraced(function* (name: string, text: string) {

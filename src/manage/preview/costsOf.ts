@@ -24,7 +24,7 @@ import type { SettingsHost } from "../config/stored/SettingsHost.ts"
 import { Scope } from "../Scope.ts"
 import type { Parts } from "../server/NodeParts.ts"
 import { atMost } from "../server/pageResponse.ts"
-import type { Cost } from "./api.ts"
+import type { Cost } from "./schemas.ts"
 import type { CountingNode, RecordChange } from "./Change.ts"
 import { lossesOfQuota, lossesOfSettings } from "./losses.ts"
 

@@ -1,14 +1,15 @@
 // The dialogue of `emqttd ctl` around a change. A person at a terminal sees the preview, and confirms a change that
 // deletes data or locks somebody out. A script is not asked, and gets the preview with the result.
-import { Console, Effect } from "effect"
+import { Console, Effect, Predicate } from "effect"
 import type { HttpClientResponse } from "effect/http"
 import packageJson from "../../../package.json" with { type: "json" }
+import { readRoundedJson } from "../../base/platform/json/readJson.ts"
 import { askLine, hasPerson } from "../../base/terminal/askLine.ts"
 import { ExitCode, type ExitWith, exitWith } from "../../base/terminal/Exit.ts"
 import { switchFlag } from "../../base/terminal/flags.ts"
 import { plain } from "../../base/terminal/render.ts"
 import { ask, nodeClient, print, printsJson, type Target } from "../ctl/subcommand.ts"
-import type { DryRun, Preview } from "./api.ts"
+import type { DryRun, Preview } from "./schemas.ts"
 import { costsHaveGrown, exceeds, previewHeader, previewLines } from "./Preview.ts"
 
 export const previewFlags = {
@@ -104,7 +105,7 @@ export const withResponse = { responseMode: "decoded-and-response" } as const
 export const previewIn = <E>(
   request: Effect.Effect<readonly [Previewed | void, HttpClientResponse.HttpClientResponse], E>
 ): Effect.Effect<Previewed, E> =>
-  Effect.map(
-    request,
-    ([body, { headers }]) => body ?? { preview: JSON.parse(headers[previewHeader] ?? "null") ?? undefined }
-  )
+  Effect.map(request, ([body, { headers }]) => {
+    const preview = readRoundedJson(headers[previewHeader] ?? "null")
+    return body ?? { preview: Predicate.hasProperty(preview, "costs") ? preview as Preview : undefined }
+  })

@@ -5,6 +5,7 @@ import { inSlices, type Work } from "../../base/otp/inSlices.ts"
 import { getOrInsert, sumOf } from "../../base/std/collections.ts"
 import { formatDuration } from "../../base/std/Quantity.ts"
 import { queuedBytesOf } from "../../broker/consumer/WaitingMessages.ts"
+import { refusesWhenFull } from "../../broker/session/groups/Members.ts"
 import { queueMemory } from "../../broker/session/memoryGuard.ts"
 import { endsSoonerWith } from "../../broker/session/persistentExpiry.ts"
 import { historyLosses } from "../../broker/stream/historyLosses.ts"
@@ -16,7 +17,7 @@ import type { Settings, StreamSettings } from "../../config/Settings.ts"
 import { zonedSettings } from "../../config/zonedSettings.ts"
 import type { SettingsHost } from "../config/stored/SettingsHost.ts"
 import type { Parts } from "../server/NodeParts.ts"
-import type { Cost } from "./api.ts"
+import type { Cost } from "./schemas.ts"
 import type { RecordChange } from "./Change.ts"
 
 interface Amount {
@@ -148,7 +149,7 @@ function* ofQueues(host: SettingsHost, next: Settings): Work<ReadonlyArray<Cost>
       inMemory.push({ messages: amount.messages - storedMessages, bytes: Math.max(0, amount.bytes - storedBytes) })
     }
   }
-  for (const { subQueues: { bytes, size } } of [...groups.values()]) {
+  for (const { subQueues: { bytes, size } } of refusesWhenFull(zoneOf("")) ? [] : [...groups.values()]) {
     if (isAbove({ messages: size, bytes }, zoneOf("").limits)) full.push({ messages: size, bytes })
     yield 1
   }

@@ -7,7 +7,7 @@ import { changeOfOne, declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { MessageProperties } from "../messages/api.ts"
 import { tenantOfRow, tenantQuery } from "../pages.ts"
-import { aboutPreview, deletionQuery, preview, previewQuery } from "../preview/api.ts"
+import { aboutPreview, deletionQuery, preview, previewQuery } from "../preview/schemas.ts"
 import { jointPreview } from "../preview/Preview.ts"
 import { shownPayloadFields } from "../retained/api.ts"
 

@@ -5,7 +5,7 @@ import { alone } from "../combining.ts"
 import { changeOfOne, declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { pageFields, pageQuery, paging, tenantOfRow, tenantQuery } from "../pages.ts"
-import { deletionQuery, preview } from "../preview/api.ts"
+import { deletionQuery, preview } from "../preview/schemas.ts"
 
 export const ListedRetained = Schema.Struct({
   topic: Schema.String,

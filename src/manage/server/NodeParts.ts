@@ -44,8 +44,6 @@ import type { NodeState, StoredState } from "../../store/StoredState.ts"
 import type { ClusteredNode } from "../cluster/ClusteredNode.ts"
 import type { Placement } from "../cluster/Placement.ts"
 import type { LiveSettings } from "../config/LiveSettings.ts"
-import type { NodeSettings } from "../config/stored/NodeSettings.ts"
-import type { SettingsPeers } from "../config/stored/SettingsPeers.ts"
 import type { HostProgram } from "../feature/HostProgram.ts"
 import type { AlertMonitor } from "../health/AlertMonitor.ts"
 import type { PrincipalRole } from "../Principal.ts"
@@ -183,9 +181,6 @@ export interface NodeParts extends ClusterParts {
   readonly trafficWatch: TrafficWatch
   /** One-time links that log browsers in. `emqttd ctl dashboard` makes them. */
   readonly loginLinks: LoginLinks
-  /** The stored settings, and the same on the other nodes. */
-  readonly nodeSettings: NodeSettings
-  readonly settingsPeers: SettingsPeers
 }
 
 /** All parts that a feature can get. */

@@ -7,7 +7,7 @@ import { holder, merged, mergedPages, missing } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { nodeField, pageFields, pageQuery, paging, tenantOfRow, tenantQuery } from "../pages.ts"
-import { aboutPreview, deletionQuery, preview, previewedChange, previewQuery } from "../preview/api.ts"
+import { aboutPreview, deletionQuery, preview, previewedChange, previewQuery } from "../preview/schemas.ts"
 import { jointPreview } from "../preview/Preview.ts"
 
 export const ListedSession = Schema.Struct({

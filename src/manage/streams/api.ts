@@ -7,7 +7,7 @@ import { type All, gathered, joinByName, merged, Missing, missing } from "../com
 import { declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { MessageProperties } from "../messages/api.ts"
-import { aboutDeletion, deletionQuery, preview } from "../preview/api.ts"
+import { aboutDeletion, deletionQuery, preview } from "../preview/schemas.ts"
 import { jointPreview } from "../preview/Preview.ts"
 
 const content = {

@@ -7,7 +7,7 @@ import { alone, anyone, everyone } from "../combining.ts"
 import { changeByName, declared, group } from "../endpoint.ts"
 import { NotFound, Refused } from "../errors.ts"
 import { tenantQuery } from "../pages.ts"
-import { aboutPreview, previewedChange, previewQuery } from "../preview/api.ts"
+import { aboutPreview, previewedChange, previewQuery } from "../preview/schemas.ts"
 
 export const KeptUser = Schema.Struct({
   name: Schema.String,

@@ -6,7 +6,7 @@ import { alone } from "../../../manage/combining.ts"
 import { declared, group } from "../../../manage/endpoint.ts"
 import { NotFound, Refused } from "../../../manage/errors.ts"
 import { tenantOfRow, tenantQuery } from "../../../manage/pages.ts"
-import { preview } from "../../../manage/preview/api.ts"
+import { preview } from "../../../manage/preview/schemas.ts"
 import { columns, maxColumns, meanings } from "./columns.ts"
 
 const ColumnMapping = Schema.Array(Schema.Struct({ heading: Schema.String, meaning: Schema.Literals(meanings) }))

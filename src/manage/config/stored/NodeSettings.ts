@@ -16,7 +16,7 @@ import {
   withStored
 } from "../../../config/stored/withStored.ts"
 import type { Foreseen, Reloaded, ReloadPreview } from "../../node/api.ts"
-import type { Preview } from "../../preview/api.ts"
+import type { Preview } from "../../preview/schemas.ts"
 import { isLoss, previewOf } from "../../preview/Preview.ts"
 import { reloadFailed, settingsNotApplied } from "../alerts.ts"
 import type { NodeOutcome, NodeRevision } from "../api.ts"

@@ -177,3 +177,12 @@ export class SettingsPeers {
     return true
   }
 }
+
+// These two take parts of the node themselves, so NodeParts.ts cannot import them.
+declare module "../../server/NodeParts.ts" {
+  interface NodeParts {
+    /** The stored settings, and the same on the other nodes. */
+    readonly nodeSettings: NodeSettings
+    readonly settingsPeers: SettingsPeers
+  }
+}

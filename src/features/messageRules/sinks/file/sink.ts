@@ -33,8 +33,8 @@ const excessFiles = async (path: string, maxFiles: number): Promise<ReadonlyArra
 }
 
 /** The sink can delete nothing in a folder that it cannot read. */
-export const countExcessFiles = ({ maxFiles, path }: SinkSettings): Promise<number> =>
-  excessFiles(resolve(path), maxFiles).then(({ length }) => length, () => 0)
+export const countExcessFiles = ({ maxFiles, path }: SinkSettings, dataDir: string): Promise<number> =>
+  excessFiles(resolve(dataDir, path), maxFiles).then(({ length }) => length, () => 0)
 
 /** After a crash or with a full disk, the file may end within a line. Returns the number of bytes that it has added. */
 const endLine = async (file: FileHandle, size: number): Promise<number> => {
