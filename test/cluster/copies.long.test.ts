@@ -6,7 +6,7 @@ import { TestClient } from "../support/TestClient.ts"
 import { BrokerCluster, until, withoutWait } from "./BrokerCluster.ts"
 import { connectDevice, StoredNode } from "./StoredNode.ts"
 
-const clientId = "nodered-home"
+const clientId = "flows"
 
 /** Three stored copies, so that a page of 1,024 rows ends within a message. */
 const subscribe = async (client: TestClient): Promise<void> => {
@@ -90,7 +90,7 @@ it("copies of an older session merge into the new one", async () => {
 
 it("copies survive a kill of workers, and a start with fewer of them", async () => {
   using node = await StoredNode.make()
-  const ids = Array.from({ length: 6 }, (_, at) => `nodered-${at}`)
+  const ids = Array.from({ length: 6 }, (_, at) => `flows-${at}`)
   await node.start(2)
   const publisher = await (await TestClient.open(node.port, 5)).connect()
   for (const id of ids) {

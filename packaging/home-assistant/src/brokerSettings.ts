@@ -49,7 +49,6 @@ export const brokerSettings = (options: Options, container: Container, loginUrl:
     log: { format: "logfmt", level: logLevelOf(options) },
     listeners: { tcp: listener("tcp"), ws: listener("ws") },
     authentication: { links: ["password_file", "users", "http"], on_failure: "deny" },
-    router: { copy_per_subscription: ["*"] },
     auth_password_file: { path: files.passwords },
     auth_http: {
       auth_req: loginUrl,

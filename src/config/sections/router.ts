@@ -12,14 +12,13 @@ export const router = section({
       "copy_per_subscription",
       "Clients that get a copy per subscription",
       textList("patterns of client IDs"),
-      ["nodered*"],
+      ["*"],
       "live",
       "uniform"
     )`
       The client IDs that get a copy of a message for each Subscription Identifier of their matching
-      subscriptions. A * stands for any text, so ["*"] is for all clients. Other clients get one packet with all identifiers.
-      MQTT 5 allows both, but Node-RED and autopaho read only one identifier. The default matches the IDs that Node-RED
-      generates.`,
+      subscriptions. A * stands for any text. Other clients get one packet with all identifiers. MQTT 5 allows both, but
+      some libraries read only one identifier of a packet.`,
     topicCache: setting("topic_cache", "Cached topics", integer(256, 16_777_216), 65_536)`
       Topics whose subscribers are cached, {range} (rounded up to a power of two), about 300 bytes each. Other topics
       also work, but each message needs a new search.`,

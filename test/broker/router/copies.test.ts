@@ -10,7 +10,7 @@ import { DurableBroker } from "../../support/durableBroker.ts"
 import type { TestClient } from "../../support/TestClient.ts"
 import { Recorder, subscription } from "./recorder.ts"
 
-const nodeRed = "nodered5c1e9a7b3d4c28a6"
+const clientId = "flows"
 
 const start = () => {
   const broker = new DurableBroker()
@@ -36,7 +36,7 @@ const subscribeTwice = async (client: TestClient): Promise<void> => {
 describe("a copy per subscription", () => {
   it("[MQTT5-3.3.4-5] has the identifier, the QoS and the options of its subscription", async () => {
     const broker = await start()
-    const [client, other] = [await broker.connect(5, { clientId: nodeRed }), await broker.connect(5)]
+    const [client, other] = [await broker.connect(5, { clientId }), await broker.connect(5)]
     await subscribeTwice(client)
     await client.subscribe("+/b", 0, { identifier: 3, nl: true })
     await client.subscribe("#", 0)
@@ -49,7 +49,7 @@ describe("a copy per subscription", () => {
 
   it("survives a crash, in flight and in the queue", async () => {
     const broker = await start()
-    const client = await broker.durable(5, nodeRed)
+    const client = await broker.durable(5, clientId)
     await subscribeTwice(client)
     const publisher = await broker.connect(5)
     await publisher.publish("a/b", "in flight", { qos: 2 })
@@ -59,14 +59,15 @@ describe("a copy per subscription", () => {
     await broker.crash()
     await (await broker.connect(5)).publish("a/b", "later", { qos: 1 })
     assert.deepStrictEqual(
-      await take(await broker.durable(5, nodeRed), 6),
+      await take(await broker.durable(5, clientId), 6),
       ["[1] qos1", "[1] qos1", "[1] qos1", "[2] qos1", "[2] qos2", "[2] qos2 retain"]
     )
   })
 
-  it("is named once to another client, which gets one packet until the setting lists it", async () => {
+  it("[MQTT5-3.3.4-4] is named once to a client that the setting leaves out, which gets one packet", async () => {
     const broker = await start()
     const { log, router } = broker.broker.services
+    router.changeCopyPatterns([])
     const [client, publisher] = [await broker.connect(5, { clientId: "flows" }), await broker.connect(5)]
     await subscribeTwice(client)
     for (const qos of [0, 1] as const) {
@@ -85,13 +86,13 @@ describe("a copy per subscription", () => {
   })
 
   it("has a limit, and the last copy has the remaining identifiers, also for the client of a tenant", () => {
-    const table = new RouteTable({ copyPerSubscription: ["nodered*"] })
+    const table = new RouteTable({ copyPerSubscription: ["fl*"] })
     const filters = Array.from(
       { length: 64 },
       (_, bits) => [..."abcdef"].map((level, at) => bits & 1 << at ? "+" : level).join("/")
     )
     const subscriptions = filters.map((filter, at) => subscription(filter, { subscriptionIdentifier: at + 1 }))
-    table.subscribe(new Recorder(sessionIdOf(nodeRed, "acme@1" as never)), subscriptions)
+    table.subscribe(new Recorder(sessionIdOf(clientId, "acme@1" as never)), subscriptions)
     const copies = table.match(new TopicName("a/b/c/d/e/f", 6)).routes[0]?.copies ?? []
     assert.lengthOf(copies, maxCopies)
     assert.strictEqual(new Set(copies.flatMap((copy) => copy.subscriptionIdentifiers)).size, 64)

@@ -224,7 +224,7 @@ describe("payload format", () => {
 })
 
 describe("subscription identifiers", () => {
-  it("[MQTT5-3.3.4-3] [MQTT5-3.3.4-4] a message carries the identifiers of all subscriptions that match", async () => {
+  it("[MQTT5-3.3.4-3] [MQTT5-3.3.4-5] the copies of a message carry the identifiers of all subscriptions that match", async () => {
     const topic = broker.topic()
     const client = await broker.connect(5)
     await client.subscribe(`${topic}/#`, 0, { identifier: 1 })
@@ -233,10 +233,10 @@ describe("subscription identifiers", () => {
     await client.subscribe(`${topic}/b`, 0, { identifier: 7 })
     const publisher = await broker.connect(5)
     await publisher.publish(`${topic}/a`, "x", { qos: 1 })
-    const found = await client.receive("publish", { payload: "x", qos: 1 })
-    const identifiers = [found.properties?.subscriptionIdentifier ?? []].flat()
-    expect(identifiers.toSorted((a, b) => a - b)).toEqual([1, 268_435_455])
-    await client.acknowledge(found)
+    const copies = await client.receivePublishes(3)
+    expect(copies.map(({ properties, qos }) => `${properties?.subscriptionIdentifier} with QoS ${qos}`).sort())
+      .toEqual(["1 with QoS 0", "268435455 with QoS 1", "undefined with QoS 0"])
+    for (const copy of copies) await client.acknowledge(copy)
     await client.expectNothing()
   })
 

@@ -59,7 +59,7 @@ describe.each([4, 5] as const)("with the protocol level %i", (protocolVersion) =
     using node = await StoredNode.make()
     await node.start(1)
     const { client } = await listen(node, "switch", "echo")
-    const session = { clientid: "nodered-home", cleansession: false, autoUnsubscribe: false, sessionExpiry: 86_400 }
+    const session = { clientid: "flows", cleansession: false, autoUnsubscribe: false, sessionExpiry: 86_400 }
     const flows = new NodeRed({ port: node.port, protocolVersion, ...session }, [light, all, "ready"])
     await client.publishAsync("ready", "first", { qos: 1, retain: true })
     flows.start()

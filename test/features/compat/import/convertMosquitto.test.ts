@@ -211,7 +211,6 @@ describe("options of Mosquitto keep their effect or are named", () => {
   it("absent options have the defaults of Mosquitto", () => {
     const { defaults, notes, tree } = mosquitto("listener 1883", open)
     assert.deepStrictEqual(tree.session, { max_inflight: 20, persistent_expiry: "never" })
-    assert.deepStrictEqual(tree.router, { copy_per_subscription: ["*"] })
     assert.deepStrictEqual(tree.queue, { store_qos0: false, when_full: "drop_newest" })
     assert.deepInclude(tree.connection, {
       outgoing_topic_alias_maximum: 10,

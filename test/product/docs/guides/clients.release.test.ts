@@ -107,11 +107,10 @@ it("a firmware image arrives in chunks, and the script stops if the device has l
   assert.deepStrictEqual(output.match(/^(offset|exit code) \d+/gm), ["offset 16384", "exit code 3"])
 })
 
-it("Node-RED gets a user, and another client ID gets copies", canRunGuides, async () => {
+it("Node-RED gets a user", canRunGuides, async () => {
   const guide = new Guide("docs/guides/node-red.md")
   await guide.run()
-  const copies = await guide.shell("emqttd ctl config get router.copy_per_subscription")
-  assert.deepStrictEqual(JSON.parse(copies), ["nodered*", "flows"])
+  assert.include(await guide.shell("emqttd ctl users list"), "node-red")
 })
 
 it("a missing device is found, and a stolen one is gone", canRunGuides, async () => {

@@ -9,7 +9,6 @@ const defaults: ReadonlyArray<readonly [path: string, value: unknown]> = [
   ["connection.max_client_id_length", 65_535],
   ["connection.max_topic_levels", 201],
   ["connection.refuse_control_characters", true],
-  ["router.copy_per_subscription", ["*"]],
   ["session.max_inflight", 20],
   ["session.persistent_expiry", "never"],
   ["queue.store_qos0", false],
