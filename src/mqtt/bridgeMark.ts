@@ -4,12 +4,13 @@
 // pay for it.
 //
 // The text has four parts. First comes the series of a broker process (8 characters), then the number of the message
-// in this series (12 hexadecimal digits). Then each broker adds a space and its name. Last comes the seal: a dot, a
-// random salt (8 digits) and the hash of the payload (16 digits), as in
-// "k3J9x0Qa0000000000b8 7f3a9c01 e5f6a7b8.5d41402a0123456789abcdef". The fixed lengths let the functions here read and
-// write four bytes at a time, because readInt32LE compiles to a plain load.
+// in this series (12 hexadecimal digits). Then each broker adds a space, the hash of the topic that the message has in
+// this broker (8 digits), a tilde and its name. Last comes the seal: a dot, a random salt (8 digits) and the hash of
+// the payload (16 digits), as in "k3J9x0Qa0000000000b8 e40c292c~7f3a9c01.5d41402a0123456789abcdef". The fixed lengths
+// let the functions here read and write four bytes at a time, because readInt32LE compiles to a plain load.
 //
 // A mark may lack the seal, as that of a stored message can. It then fits any payload, and the next broker seals it.
+// In the same way, a name without a hash fits any topic.
 import { Buffer } from "node:buffer"
 import { copyBytes } from "../base/std/copyBytes.ts"
 import { type Digest, hashPayload, type WithPayload } from "./hashPayload.ts"
@@ -25,24 +26,46 @@ const numberAt = seriesAt + seriesLength
 const pathAt = numberAt + 12
 const sealLength = 25
 const dot = 0x2e
-const longest = pathAt + 1_000 + sealLength
+const longest = pathAt + 2_000 + sealLength
+const hashLength = 8
+/** Stands before a name in a path, in the place of the hash of the topic. */
+export const blankHash = `${"0".repeat(hashLength)}~`
+
+/** One pass of a message through a broker. */
+export interface Visit {
+  readonly name: string
+  /** The index in `Mark.topics`. Undefined: the broker has not named the topic. */
+  readonly topicIndex: number | undefined
+}
 
 /** The part of a mark that many messages share: the series, and the brokers that they have crossed. */
 export class MarkTrail {
   readonly series: string
-  /** A space and a name for each broker. */
+  /** A space, `blankHash` and a name for each visit. */
   readonly path: string
-  /** How many bridges the message has crossed when it arrives with this mark. */
+  readonly visits: ReadonlyArray<Visit>
+  /** How many different brokers the message has left when it arrives with this mark. */
   readonly hops: number
+  /** The positions of the hashes of topics in `property`. */
+  readonly hashesAt: ReadonlyArray<number>
   readonly isSealed: boolean
-  /** The bytes of the property, with 0 as the number and in the seal. */
+  /** The bytes of the property, with 0 as the number, in the hashes and in the seal. */
   readonly property: Buffer
 
   /** `series` has `seriesLength` characters. All texts are ASCII. */
   constructor(series: string, path: string, isSealed = true) {
     this.series = series
     this.path = path
-    this.hops = path.split(" ").length - 1
+    const hashesAt: Array<number> = []
+    this.visits = Array.from(
+      path.matchAll(/[^ ]+/g),
+      ({ 0: part, index }) =>
+        part.startsWith(blankHash)
+          ? { name: part.slice(blankHash.length), topicIndex: hashesAt.push(pathAt + index) - 1 }
+          : { name: part, topicIndex: undefined }
+    )
+    this.hashesAt = hashesAt
+    this.hops = new Set(this.visits.map(({ name }) => name)).size
     this.isSealed = isSealed
     const seal = isSealed ? ".".padEnd(sealLength, "0") : ""
     const value = Buffer.from(`${series}${"0".repeat(pathAt - numberAt)}${path}${seal}`, "latin1")
@@ -54,11 +77,19 @@ export class MarkTrail {
 export interface Mark extends Digest {
   /** Changes once, when the message has entered this broker. */
   trail: MarkTrail
+  /** The hashes of its topics in the brokers of the trail. They change with the trail. */
+  topics: ReadonlyArray<number>
   /** Below 2 ** 48. */
   readonly number: number
   /** Random, so that nobody can foresee the mark of a message. 0 if the first broker has made no seal. */
   readonly salt: number
 }
+
+/**
+ * A message that returns to a broker under another topic may be a reply that has copied the payload and the properties
+ * of its request. It may also go round in a loop that changes its topic, which this limit of visits ends.
+ */
+export const maxVisits = 3
 
 /** Binds the mark to the payload of this message. */
 export const seal = (mark: Mark, message: WithPayload): void => hashPayload(message, mark.salt, mark.number | 0, mark)
@@ -89,10 +120,14 @@ export const readMark = (buffer: Buffer, at: number, next: number): Mark | undef
   const isSealed = sealAt >= at + pathAt + 2 && isSeal(buffer, sealAt)
   const trail = trailOf(buffer, at, isSealed ? sealAt : next, isSealed)
   if (trail === undefined) return undefined
-  if (!isSealed) return { trail, number, salt: 0, high: 0, low: 0 }
+  const topics = hashesIn(buffer, at, trail)
+  if (!isSealed) return { trail, topics, number, salt: 0, high: 0, low: 0 }
   const salt = wordAt(buffer, sealAt + 1)
-  return { trail, number, salt, high: wordAt(buffer, sealAt + 9), low: wordAt(buffer, sealAt + 17) }
+  return { trail, topics, number, salt, high: wordAt(buffer, sealAt + 9), low: wordAt(buffer, sealAt + 17) }
 }
+
+const hashesIn = (buffer: Buffer, at: number, { hashesAt }: MarkTrail): ReadonlyArray<number> =>
+  hashesAt.map((offset) => wordAt(buffer, at + offset))
 
 const isSeal = (buffer: Buffer, at: number): boolean => {
   if (buffer[at] !== dot) return false
@@ -109,11 +144,22 @@ const trailOf = (buffer: Buffer, at: number, end: number, isSealed: boolean): Ma
   if (
     known?.isSealed === isSealed && pathAt + known.path.length === size &&
     isEqual(buffer, at + seriesAt, known.property, seriesAt, numberAt) &&
-    isEqual(buffer, at + pathAt, known.property, pathAt, size)
+    hasPath(buffer, at, known)
   ) return known
   const series = buffer.toString("latin1", at + seriesAt, at + numberAt)
-  const path = buffer.toString("latin1", at + pathAt, end)
+  const path = buffer.toString("latin1", at + pathAt, end).replace(/ [\da-f]{8}~/g, ` ${blankHash}`)
   return /^[!-~]{8}( [!-~]+)+$/.test(series + path) ? trails[slot] = new MarkTrail(series, path, isSealed) : undefined
+}
+
+/** Compares the path of the property at `at`, without the hashes of topics. */
+const hasPath = (buffer: Buffer, at: number, { hashesAt, path, property }: MarkTrail): boolean => {
+  let from = pathAt
+  for (const hashAt of hashesAt) {
+    if (!isEqual(buffer, at + from, property, from, hashAt)) return false
+    if ((digitsIn(buffer.readInt32LE(at + hashAt)) | digitsIn(buffer.readInt32LE(at + hashAt + 4))) < 0) return false
+    from = hashAt + hashLength
+  }
+  return isEqual(buffer, at + from, property, from, pathAt + path.length)
 }
 
 /** Compares the bytes from `at` on with known[from..to). */
@@ -130,11 +176,14 @@ export const markSize = ({ trail }: Mark): number => trail.property.length
 
 /** Writes the property and returns the position after it. */
 export const writeMark = (mark: Mark, target: Buffer, at: number): number => {
-  const { number, trail: { isSealed, property } } = mark
+  const { number, topics, trail: { hashesAt, isSealed, property } } = mark
   const end = at + property.length
   copyBytes(property, 0, property.length, target, at)
   target.writeInt32LE(textOf(Math.floor(number / 0x1_0000_0000)), at + numberAt)
   writeWord(number | 0, target, at + numberAt + 4)
+  for (let index = 0; index < hashesAt.length; index++) {
+    writeWord(topics[index] as number, target, at + (hashesAt[index] as number))
+  }
   if (isSealed) {
     writeWord(mark.salt, target, end - 24)
     writeWord(mark.high, target, end - 16)

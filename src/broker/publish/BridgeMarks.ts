@@ -1,6 +1,6 @@
 // Loop prevention and deduplication for bridges. Adds a mark (mqtt/bridgeMark.ts) to messages that go to other brokers.
-// It uses incoming marks to recognise messages that were here before. So messages never loop or arrive twice, however
-// the brokers are connected. Plain code that runs only for messages of bridges.
+// It uses incoming marks to recognise messages that were here before. So messages never loop, nor arrive twice under
+// one topic, however the brokers are connected. Plain code that runs only for messages of bridges.
 // A message gets its number once, so all its copies have the same number. A mark only suppresses a message
 // with the same payload, and nobody knows it before the message exists. Each copy that is dropped is counted and
 // traced. A message that was refused, or that the store has lost, is not remembered.
@@ -9,7 +9,16 @@ import { fnv1a, mixed } from "../../base/std/hash.ts"
 import { invariant } from "../../base/std/invariant.ts"
 import type { ClientEvents } from "../../metrics/ClientEvents.ts"
 import type { Counters } from "../../metrics/Counters.ts"
-import { fittingMark, type Mark, MarkTrail, seal, seriesLength } from "../../mqtt/bridgeMark.ts"
+import {
+  blankHash,
+  fittingMark,
+  type Mark,
+  MarkTrail,
+  maxVisits,
+  seal,
+  seriesLength,
+  type Visit
+} from "../../mqtt/bridgeMark.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { Journal } from "../../store/Journal.ts"
 import type { Marks } from "../router/Router.ts"
@@ -34,6 +43,15 @@ interface Uncommitted {
   readonly batch: number
 }
 
+/** An incoming way, as this broker sees it. */
+interface Way {
+  /** The earlier visits to this broker. */
+  readonly ownVisits: ReadonlyArray<Visit>
+  /** The same way with this broker added. */
+  readonly longer: MarkTrail
+}
+
+const wentRound = `it has crossed this broker under ${maxVisits} other topics, so it goes round in a loop`
 const cameBack = "it is a duplicate of a message that has crossed this broker before"
 const arrivedBefore = "it is a duplicate of a message that a bridge has brought before"
 
@@ -51,11 +69,8 @@ export class BridgeMarks implements Marks {
   private readonly salts = new Int32Array(256)
   /** The way of messages that begin here. */
   private own: MarkTrail | undefined = undefined
-  /**
-   * A way lists the brokers that a message has crossed. This maps each incoming way to the same way with this broker
-   * added. Null: the way has crossed this broker already.
-   */
-  private longer = new WeakMap<MarkTrail, MarkTrail | null>()
+  /** A way lists the brokers that a message has crossed. */
+  private ways = new WeakMap<MarkTrail, Way>()
 
   constructor(parts: BridgeMarksParts) {
     this.parts = parts
@@ -65,17 +80,22 @@ export class BridgeMarks implements Marks {
   mark(message: Message): void {
     if (message.mark !== undefined) return
     const { salts } = this
-    const trail = this.own ??= new MarkTrail(this.series, ` ${this.parts.names().current}`)
+    const trail = this.own ??= new MarkTrail(this.series, ` ${blankHash}${this.ownName}`)
     if (this.number % salts.length === 0) randomFillSync(salts)
     const salt = salts[this.number % salts.length] as number
-    seal(message.mark = { trail, number: ++this.number, salt, high: 0, low: 0 }, message)
+    const topics = [fnv1a(message.topic)]
+    seal(message.mark = { trail, topics, number: ++this.number, salt, high: 0, low: 0 }, message)
   }
 
   enter(message: Message, batch: number, isChanged: boolean): boolean {
     const { mark } = message
     if (mark === undefined) return true
-    const trail = this.longerOf(mark.trail)
-    if (trail === null) return this.repeated(message, cameBack)
+    const { longer, ownVisits } = this.wayOf(mark.trail)
+    const topic = fnv1a(message.topic)
+    for (const { topicIndex } of ownVisits) {
+      if (topicIndex === undefined || mark.topics[topicIndex] === topic) return this.repeated(message, cameBack)
+    }
+    if (ownVisits.length >= maxVisits) return this.repeated(message, wentRound)
     if (this.uncommitted.length > 0) this.forgetLost()
     // The decoder has bound the mark to the payload that arrived. So a plugin may change each copy in another way.
     const fingerprint = this.fingerprintOf(mark, message)
@@ -86,7 +106,8 @@ export class BridgeMarks implements Marks {
       if (batch !== this.batch) this.parts.journal.announce(false)
       this.uncommitted.push({ mark, fingerprint, message, batch })
     }
-    mark.trail = trail
+    mark.trail = longer
+    mark.topics = [...mark.topics, topic]
     if (isChanged) seal(mark, message)
     return true
   }
@@ -94,7 +115,7 @@ export class BridgeMarks implements Marks {
   enterFromNode(message: Message): boolean {
     const { mark } = message
     // Messages that begin in this cluster have crossed no other broker.
-    if (mark === undefined || mark.trail.hops < 2) return true
+    if (mark === undefined || mark.trail.visits.length < 2) return true
     // Nobody has checked the seal if the message comes over HTTP.
     if ((message.mark = fittingMark(mark, message)) === undefined) return true
     return this.seen.add(mark, this.fingerprintOf(mark, message), message) || this.repeated(message, arrivedBefore)
@@ -116,7 +137,7 @@ export class BridgeMarks implements Marks {
   /** The names of this broker may have changed. */
   renamed(): void {
     this.own = undefined
-    this.longer = new WeakMap()
+    this.ways = new WeakMap()
   }
 
   /** The secret keeps a client from finding another topic or payload with the same fingerprint. */
@@ -131,13 +152,15 @@ export class BridgeMarks implements Marks {
     return false
   }
 
-  private longerOf(trail: MarkTrail): MarkTrail | null {
-    const known = this.longer.get(trail)
+  private wayOf(trail: MarkTrail): Way {
+    const known = this.ways.get(trail)
     if (known !== undefined) return known
-    const isHere = trail.path.split(" ").some((name) => this.isOwnName(name))
-    const longer = isHere ? null : new MarkTrail(trail.series, `${trail.path} ${this.parts.names().current}`)
-    this.longer.set(trail, longer)
-    return longer
+    const way = {
+      ownVisits: trail.visits.filter(({ name }) => this.isOwnName(name)),
+      longer: new MarkTrail(trail.series, `${trail.path} ${blankHash}${this.ownName}`)
+    }
+    this.ways.set(trail, way)
+    return way
   }
 
   /** A withdrawn message must not count as seen, because its publisher will send it again. */

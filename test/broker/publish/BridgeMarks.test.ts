@@ -85,7 +85,7 @@ describe("BridgeMarks", () => {
     assert.isFalse(b.get(sent).isNew)
     const atC = c.get(atB.message)
     assert.isTrue(atC.isNew)
-    assert.strictEqual(atC.message.mark?.trail.path, " a b c")
+    assert.strictEqual(atC.message.mark?.trail.visits.map(({ name }) => name).join(), "a,b,c")
     assert.isFalse(c.get(sent).isNew, "the direct way")
     assert.isFalse(a.get(atC.message).isNew, "round")
     assert.isFalse(b.get(atC.message).isNew, "back")
@@ -124,17 +124,33 @@ describe("BridgeMarks", () => {
     const mark = textOf(b.get(a.publish()).message)
     for (const broker of [a, b]) {
       for (const payload of ["8", "", "7\0", "77"]) assert.isTrue(broker.takes({ mark, payload }), payload)
-      assert.isFalse(broker.takes({ mark, topic: "result" }))
     }
+  })
+
+  it("take a message that returns under another topic, also after a restart, but not for ever", () => {
+    let mark = textOf(new TestedBroker("a").publish({ topic: "command" }))
+    const returns = (topic: string) => {
+      const again = received({ mark, topic })
+      const isNew = new TestedBroker("a").marks.enter(again, 0, false)
+      mark = textOf(again)
+      return isNew
+    }
+    const topics = ["command", "state", "state", "command", "x/state", "x/x/state"]
+    assert.deepStrictEqual(topics.map(returns), [false, true, false, false, true, false])
+    assert.strictEqual(received({ mark }).mark?.trail.hops, 1)
+  })
+
+  it("take a name without the hash of a topic for any topic", () => {
+    assert.isFalse(new TestedBroker("a").takes({ mark: "k3J9x0Qa0000000000b8 a", topic: "any" }))
   })
 
   it("are not fooled by the next numbers with the right topic and payload", () => {
     const [a, b] = [new TestedBroker("a"), new TestedBroker("b")]
     const first = a.publish({ payload: "ON" })
-    const { salt, trail } = first.mark ?? assert.fail("no mark")
+    const { salt, topics, trail } = first.mark ?? assert.fail("no mark")
     for (let number = 2; number < 12; number++) {
       const forged = message({ payload: "ON" })
-      forged.mark = { trail, number, salt, high: 0, low: 0 }
+      forged.mark = { trail, topics, number, salt, high: 0, low: 0 }
       hashPayload(forged, salt, number, forged.mark)
       for (const mark of [textOf(forged), textOf(forged).replace(/\.\w+$/, "")]) {
         assert.isTrue(b.takes({ mark, payload: "ON" }))
@@ -173,7 +189,7 @@ describe("BridgeMarks", () => {
     const old = "k3J9x0Qa0000000000b8 old"
     const atB = received({ mark: old })
     assert.isTrue(b.marks.enter(atB, 0, false))
-    assert.match(textOf(atB), /^k3J9x0Qa0000000000b8 old b\.0{8}[\da-f]{16}$/)
+    assert.match(textOf(atB), /^k3J9x0Qa0000000000b8 old e40c292c~b\.0{8}[\da-f]{16}$/)
     assert.deepStrictEqual([textOf(atB), old].map((mark) => c.takes({ mark })), [true, false])
     assert.isTrue(c.takes({ mark: old, payload: "8" }))
   })
@@ -203,7 +219,7 @@ describe("BridgeMarks", () => {
     a.names.former.push("a")
     a.marks.renamed()
     assert.isFalse(a.get(back).isNew)
-    assert.strictEqual(a.publish().mark?.trail.path, " cluster")
+    assert.strictEqual(a.publish().mark?.trail.visits[0]?.name, "cluster")
   })
 
   it("forget the oldest messages above the limit, and no others", () => {

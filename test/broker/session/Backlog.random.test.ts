@@ -61,7 +61,7 @@ it.each([1, 2, 3, 4, 5, 6])("a backlog keeps its invariants, seed %i", (seed) =>
       properties: null,
       now: 1
     })
-    if (random(2) === 0) message.mark = { trail, number, salt: 0, high: 0, low: 0 }
+    if (random(2) === 0) message.mark = { trail, topics: [], number, salt: 0, high: 0, low: 0 }
     return { message, route, record: durable.deliver(message, route, false) as DurableDelivery }
   }
   const add = (one: RecordedDelivery) => {

@@ -83,21 +83,30 @@ it("a response with the properties of its question arrives, however long the con
   await responding.receive("publish", { payload: "question 4" })
 })
 
-it("a response with the properties and the payload of its question is a duplicate, which a trace shows", async () => {
+it("a response with the properties and the payload of its question arrives", async () => {
+  const responding = await likeBridge(there, "question")
+  const readers = [await subscriber(here, "response"), await subscriber(there, "response")]
+  await (await here.connect(4)).publish("question", "same", { qos: 1 })
+  await responding.publish("response", "same", withMark(await markOf(responding)))
+  await net.settle()
+  for (const reader of readers) expect(await payloadsOf(reader)).toEqual(["same"])
+})
+
+it("a message that comes back under its topic is a duplicate, which a trace shows", async () => {
   const socket = join(there.broker.services.settings.node.dataDir, "emqttd.sock")
-  const url = new URL("http://localhost/api/v1/trace?topic=response")
+  const url = new URL("http://localhost/api/v1/trace?topic=question")
   const response = await Effect.runPromise(requestHttpSocket(socket, url, { method: "GET", headers: {} }))
   const trace = response.body?.pipeThrough(new TextDecoderStream()).getReader()
   const responding = await likeBridge(there, "question")
-  const reader = await subscriber(there, "response")
+  const reader = await subscriber(there, "question")
   await (await here.connect(4)).publish("question", "same", { qos: 1 })
-  await responding.publish("response", "same", withMark(await markOf(responding)))
-  expect(await payloadsOf(reader)).toEqual([])
+  await responding.publish("question", "same", withMark(await markOf(responding)))
+  expect(await payloadsOf(reader)).toEqual(["same"])
   expect(there.broker.counters.messages_bridged_repeated_total).toBe(1)
   let text = ""
   while (!text.includes("dropped")) text += (await trace?.read())?.value ?? expect.fail(text)
   await trace?.cancel()
-  expect(text).toContain("1 message on response of the client dropped: it is a duplicate")
+  expect(text).toContain("1 message on question of the client dropped: it is a duplicate")
 })
 
 it("a duplicate is acknowledged without a tick, even if its original had nothing to store", async () => {

@@ -54,7 +54,7 @@ describe.each([1, 2, 3])("bridges, seed %i", (seed) => {
     const known = new Set<string>()
     for (let step = 0; step < 1_000; step++) {
       const [series, number, fingerprint] = [`series-${random(3)}`, random(50) * 100, 4 + 4 * random(3)]
-      const mark = { trail: new MarkTrail(series, " far"), number, salt: 0, high: 0, low: 0 }
+      const mark = { trail: new MarkTrail(series, " far"), topics: [], number, salt: 0, high: 0, low: 0 }
       const message = [mark, fingerprint, { publisher: `bridge ${random(2)}`, qos: 1, retain: false }] as const
       const isNew = !known.has(`${series} ${number} ${fingerprint}`)
       known.add(`${series} ${number} ${fingerprint}`)

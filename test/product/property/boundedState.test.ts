@@ -164,7 +164,14 @@ describe("the path of packets", () => {
       const key = `${series} ${block}`
       if (!blocks.some((one) => one.key === key)) blocks = [...blocks, { key, offsets: new Set() }].slice(-4)
       const { offsets } = blocks.find((one) => one.key === key)
-      const mark = { trail: new MarkTrail(series, " far"), number: block * 1_024 + offset, salt: 0, high: 0, low: 0 }
+      const mark = {
+        trail: new MarkTrail(series, " far"),
+        topics: [],
+        number: block * 1_024 + offset,
+        salt: 0,
+        high: 0,
+        low: 0
+      }
       same(
         seen.add(mark, 8, { publisher: "c", qos: 1, retain: false }),
         !offsets.has(offset),

@@ -92,7 +92,7 @@ export class LoopWatch {
     if (content === undefined) return true
     content.out++
     // A message that has come with a mark is not going round.
-    const copies = (mark?.trail.hops ?? 0) < 2 ? this.copiesOf(content, publisher) : undefined
+    const copies = (mark?.trail.visits.length ?? 0) < 2 ? this.copiesOf(content, publisher) : undefined
     if (copies === undefined) return true
     const count = ++copies.count
     const ofOthers = content.out - count
