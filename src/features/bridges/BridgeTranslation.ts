@@ -10,8 +10,9 @@ import { type Message, renamedMessage } from "../../mqtt/Message.ts"
 import type { ProtocolVersion, QoS } from "../../mqtt/Packet.ts"
 import { receiptRequestName, withReceiptId } from "../../mqtt/receiptId.ts"
 import type { TopicName, TopicTable } from "../../mqtt/TopicTable.ts"
+import type { BridgeDrop } from "./BridgeStatus.ts"
 import type { BridgeTally } from "./BridgeTally.ts"
-import { isStub } from "./RemoteInput.ts"
+import { skippedBytes } from "./RemoteInput.ts"
 import { type RemoteLimits, sizeError } from "./settings/remoteLimits.ts"
 import type { LoopWatch } from "./topics/LoopWatch.ts"
 import type { TopicMappings } from "./topics/TopicMappings.ts"
@@ -114,7 +115,11 @@ export class BridgeTranslation implements Translation {
       return undefined
     }
     const isMarked = message.mark !== undefined && version === 5
-    if (isMarked && this.isTooFar(message)) return undefined
+    const tooFar = isMarked ? this.hopsError(message) : undefined
+    if (tooFar !== undefined) {
+      tally.drop("loop", { topic }, tooFar)
+      return undefined
+    }
     tally.messagesOut++
     if (mapped.topic === topic) return isMarked ? sent.forBridge(sent.topicName) : sent
     if (this.lastName?.text !== mapped.topic) this.lastName = topics.of(mapped.topic)
@@ -123,32 +128,24 @@ export class BridgeTranslation implements Translation {
 
   toBroker(message: Message): Message | undefined {
     const { loops, mappings, scheduler, tally, topics } = this.parts
-    if (isStub(message)) return undefined
     const { topic } = message
+    const bytes = skippedBytes(message)
+    if (bytes !== undefined) {
+      return this.giveUp("too_large", message, `its ${bytes} bytes are more than connection.max_packet_size`)
+    }
     const mapped = mappings.toBroker(topic)
-    if (mapped === undefined) {
-      tally.drop("no_mapping", { topic }, "the remote broker sent it, but no topic of the bridge's settings matches it")
-      return undefined
-    }
-    if (mapped.error !== undefined) {
-      tally.drop("refused", message, `the remote broker sent it, but its topic here ${mapped.error}`)
-      return undefined
-    }
+    if (mapped === undefined) return this.giveUp("no_mapping", message, "no topic of the bridge's settings matches it")
+    if (mapped.error !== undefined) return this.giveUp("refused", message, `its topic here ${mapped.error}`)
     if (mappings.refusesControl && message.hasControlProperty) {
-      tally.drop("refused", message, `the remote broker sent it, but a property has ${controlCharacter}`)
-      return undefined
+      return this.giveUp("refused", message, `a property has ${controlCharacter}`)
     }
     const given = this.responseTopicOf(message)
     const responseTopic = given && mappings.responseToBroker(given, mapped.entry)
     if (given !== undefined && responseTopic === undefined) {
-      tally.drop(
-        "refused",
-        message,
-        "the remote broker sent it, but its Response Topic here would be empty or too long"
-      )
-      return undefined
+      return this.giveUp("refused", message, "its Response Topic here would be empty or too long")
     }
-    if (this.isTooFar(message)) return undefined
+    const tooFar = this.hopsError(message)
+    if (tooFar !== undefined) return this.giveUp("loop", message, tooFar)
     if (message.mark === undefined) loops.comes(message, mapped.topic, scheduler.now)
     tally.messagesIn++
     const retain = message.retain && this.parts.takesRetain
@@ -157,19 +154,21 @@ export class BridgeTranslation implements Translation {
     return renamedMessage(message, mapped.topic, topics, { properties, retain })
   }
 
+  private giveUp(drop: BridgeDrop, message: Message, why: string): undefined {
+    this.parts.tally.dropIncoming(drop, message, why)
+  }
+
   /** Undefined if the message has none, or if it stays as it is. */
   private responseTopicOf(message: Message): string | undefined {
     const { mapsResponseTopic, version } = this.parts
     return mapsResponseTopic === true && version === 5 ? message.properties?.responseTopic : undefined
   }
 
-  /** Counts and drops a message that crosses more bridges than the settings allow. */
-  private isTooFar(message: Message): boolean {
-    const { maxHops, tally } = this.parts
+  /** Undefined unless the message crosses more bridges than the settings allow. */
+  private hopsError(message: Message): string | undefined {
+    const { maxHops } = this.parts
     const counted = Number(message.userProperty(hiveMqHops) ?? 0) || 0
     const hops = Math.max(counted, message.mark?.trail.hops ?? 0)
-    if (hops <= maxHops) return false
-    tally.drop("loop", message, `it crosses ${hops} bridges, and max_hops is ${maxHops}`)
-    return true
+    return hops <= maxHops ? undefined : `it crosses ${hops} bridges, and max_hops is ${maxHops}`
   }
 }

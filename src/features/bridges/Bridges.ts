@@ -65,21 +65,18 @@ interface BridgesParts extends Pick<ConnectionParts, "onState" | "run" | "sessio
 
 const noFilters = new Map<string, never>()
 
-/** Counts the messages of the remote broker that `publish` drops. Incoming counts those that the access rules deny. */
+/** Counts the messages of the remote broker that `publish` drops. */
 const countingDrops = (zone: Zone, { journal }: Parts<"journal">, tally: BridgeTally): Zone => {
   const publish = (message: Message, source: Source, hookResult?: HookResult): PublishResult => {
     const result = zone.publish(message, source, hookResult)
     const { denied, isRepeated, reasonCode } = result
-    if (isRepeated) tally.count("duplicate")
-    if (reasonCode < 0x80 || result === later || denied !== undefined) return result
+    if (isRepeated) tally.dropRepeated(message)
+    if (reasonCode < 0x80 || result === later || result.isUndecided === true) return result
     // While the store or a queue takes nothing, the remote broker keeps its messages.
-    if (result === unstorable) return result
-    if (reasonCode === ReasonCode.QuotaExceeded && !journal.admission.takesMessages) return result
-    tally.drop(
-      "refused",
-      message,
-      `the remote broker sent it, but this broker refuses it: ${reasonName(reasonCode)}`
-    )
+    if (result === unstorable && message.qos > 0) return result
+    if (reasonCode === ReasonCode.QuotaExceeded && message.qos > 0 && !journal.admission.takesMessages) return result
+    if (denied !== undefined) tally.dropIncoming("denied", message, `the access rules deny it (${denied.by})`)
+    else tally.dropIncoming("refused", message, `this broker refuses it: ${reasonName(reasonCode)}`)
     return result
   }
   return zone.with({ publish: Object.assign(publish, { hooks: zone.publish.hooks }) })

@@ -26,10 +26,12 @@ import { decodeAcknowledgement } from "../../mqtt/acknowledgement.ts"
 import { decodeConnack, type ReceivedConnack } from "../../mqtt/decodeConnack.ts"
 import { disconnectReasons } from "../../mqtt/decodeControl.ts"
 import { encodeDisconnect, pingreq } from "../../mqtt/encodeClient.ts"
+import type { Message } from "../../mqtt/Message.ts"
 import { PacketType } from "../../mqtt/Packet.ts"
 import { ProtocolError } from "../../mqtt/ProtocolError.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import { bridgeLimited } from "./alerts.ts"
+import type { BridgeTally } from "./BridgeTally.ts"
 import type { BridgeTranslation } from "./BridgeTranslation.ts"
 import { LinkProgress } from "./LinkProgress.ts"
 import { PacedOutlet } from "./PacedOutlet.ts"
@@ -41,6 +43,7 @@ import type { RemoteLimits } from "./settings/remoteLimits.ts"
 export interface RemoteParts extends ConsumerParts, InputParts, WantedSubscriptions {
   readonly core: Parts<"arena" | "counters" | "log" | "memory" | "scheduler" | "wheel">
   readonly translation: BridgeTranslation
+  readonly tally: BridgeTally
   readonly connectTimeoutMillis: number
   readonly answerTimeoutMillis: number
   /** The number of connections before this one that have ended in silence. */
@@ -267,6 +270,11 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
     }, raisedBeside)
   }
 
+  /** A message with QoS 0 does not come again, but it must not overtake those that do. */
+  private passOver(message: Message): void {
+    if (message.qos === 0) this.parts.tally.dropIncoming("refused", message, "the store takes no messages")
+  }
+
   /** Part of `FrameSource`. */
   onFrame(): void {
     const type = this.input.reader.header >> 4
@@ -278,7 +286,7 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
       case PacketType.Publish:
         if (this.input.reader.end - this.input.reader.start >= largePacketBytes) this.hasReceivedLarge = true
         if (!this.isDeferring) this.publishing.onPublish(this.input.reader)
-        else if ((this.input.reader.header & 6) === 0) this.parts.tally.count("refused")
+        else this.passOver(this.publishing.passOver(this.input.reader))
         return
       case PacketType.Puback:
       case PacketType.Pubrec:
@@ -335,9 +343,7 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
   }
 
   /** Part of `Publisher`. The connection stays open, because the remote would send the same message on the next one. */
-  onDenied(): void {
-    this.parts.tally.count("denied")
-  }
+  onDenied(): void {}
 
   /** Part of `Publisher`. */
   reasonAsClient(reasonCode: number): number {

@@ -6,39 +6,41 @@ import { invariant } from "../../base/std/invariant.ts"
 import { ChunkMailbox } from "../../broker/connection/takeFrames.ts"
 import type { Zone } from "../../broker/consumer/Zone.ts"
 import type { Parts } from "../../manage/server/NodeParts.ts"
+import { ByteReader } from "../../mqtt/ByteReader.ts"
 import { FrameReader, headerLength, measure } from "../../mqtt/FrameReader.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { PacketType, type ProtocolVersion } from "../../mqtt/Packet.ts"
+import { Property } from "../../mqtt/Properties.ts"
+import { encodePropertyList, lengthPrefixed, readPropertyList } from "../../mqtt/propertyList.ts"
 import { ProtocolError } from "../../mqtt/ProtocolError.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
-import type { BridgeTally } from "./BridgeTally.ts"
+import { variableByteInteger } from "../../mqtt/variableByteInteger.ts"
 import type { RemoteCapabilities, RemoteLogin } from "./remoteLogin.ts"
 
 export interface InputParts {
   readonly core: Parts<"counters">
   readonly zone: Zone
   readonly login: RemoteLogin
-  readonly tally: BridgeTally
   readonly capabilities: RemoteCapabilities
 }
 
 export class RemoteInput {
   readonly reader: FrameReader
   readonly chunks: ChunkMailbox
-  /** Set if the remote broker has ignored the Maximum Packet Size. No packet follows, and the connection has to end. */
+  /** Set if the topics of later packets are in doubt. No packet follows, and the connection has to end. */
   breach: string | undefined = undefined
   private readonly parts: InputParts
   private readonly packets: OversizedPackets
 
   constructor(socket: TcpSocket, parts: InputParts) {
     const { login: { maximumPacketSize, version }, zone } = this.parts = parts
-    this.reader = new FrameReader(maximumPacketSize)
+    this.reader = new FrameReader(Math.max(maximumPacketSize, maxStubBytes))
     this.chunks = new ChunkMailbox(socket, zone.settings.connection.mailboxBytes)
     this.packets = new OversizedPackets({
       maximumPacketSize,
       version,
       take: () => this.takeChunk(),
-      onSkipped: (topic, bytes, qos) => this.onOversized(topic, bytes, qos)
+      onUnread: () => this.giveUpAliases()
     })
   }
 
@@ -61,18 +63,12 @@ export class RemoteInput {
     return chunk
   }
 
-  /**
-   * Section 3.1.2.11.4 of MQTT 5 demands DISCONNECT. The bridge sends it only once, because each new subscription may
-   * bring the same retained message.
-   */
-  private onOversized(topic: string, bytes: number, qos: number): void {
-    const { capabilities, login: { maximumPacketSize, version }, tally } = this.parts
-    const error =
-      `the remote broker sent a packet of ${bytes} bytes, and connection.max_packet_size is ${maximumPacketSize}`
-    tally.drop("too_large", { topic, qos }, error)
-    if (version !== 5 || capabilities.ignoresPacketSize) return
-    capabilities.ignoresPacketSize = true
-    this.breach = error
+  /** The skipped message may have set a topic alias. So the bridge connects again, and allows none. */
+  private giveUpAliases(): void {
+    const { capabilities, login } = this.parts
+    if (login.topicAliasMaximum === 0) return
+    capabilities.hidesAliases = true
+    this.breach = "the remote broker sent a message whose properties are too large"
   }
 }
 
@@ -81,20 +77,27 @@ interface OversizedParts {
   readonly version: ProtocolVersion
   /** Returns the next bytes of the remote broker, or undefined if none have arrived. */
   readonly take: () => Buffer | undefined
-  /** `topic` is the topic at the remote broker. It is "" if the packet has only a topic alias. */
-  readonly onSkipped: (topic: string, bytes: number, qos: number) => void
+  /** The properties of a skipped message are above `maxPropertyBytes`. */
+  readonly onUnread: () => void
 }
 
+const maxPropertyBytes = 65_536
+/** A stub has the longest topic, a packet identifier and a topic alias at most. */
+const maxStubBytes = 65_535 + 12
+/** Stands in for a topic that the bridge cannot know. */
+const unknownTopic = lengthPrefixed("(unknown)")
 const nothing = Buffer.alloc(0)
-const stubs = new WeakSet<Buffer>()
+const stubs = new WeakMap<Buffer, number>()
 
-export const isStub = ({ buffer }: Pick<Message, "buffer">): boolean => stubs.has(buffer)
+/** For a stub, returns the size of the packet in whose place it stands. */
+export const skippedBytes = ({ buffer }: Pick<Message, "buffer">): number | undefined => stubs.get(buffer)
 
 /**
  * Takes the messages above `connection.max_packet_size` out of the bytes of a remote broker, without keeping them. A
  * client would be disconnected for such a message, but a remote broker would send it again on each new connection. So a
- * short PUBLISH with the same packet identifier stands in its place, which the bridge acknowledges in its turn and does
- * not deliver. Plain state of one RemoteConnection. Invariant: it keeps at most one chunk and the head of one packet.
+ * stub stands in its place: a PUBLISH with the same topic, topic alias and packet identifier, which the bridge reports
+ * and acknowledges in its turn. Plain state of one RemoteConnection. Invariant: it keeps at most one chunk and the head
+ * of one packet.
  */
 export class OversizedPackets {
   private readonly parts: OversizedParts
@@ -143,7 +146,7 @@ export class OversizedPackets {
 
   /** Returns the stub for the message at the start of the bytes, or undefined while its head is incomplete. */
   private replaced(): Buffer | undefined {
-    const { parts: { onSkipped, version }, rest } = this
+    const { parts: { onUnread, version }, rest } = this
     const size = measure(rest, 0, rest.length)
     const topicStart = headerLength(size) + 2
     if (size === 0 || rest.length < topicStart) return undefined
@@ -154,13 +157,27 @@ export class OversizedPackets {
       throw new ProtocolError(ReasonCode.MalformedPacket, "MQTT5-4.13.1", "a topic longer than its PUBLISH")
     }
     if (rest.length < headEnd) return undefined
-    const body = [0, 1, 0x2d, ...rest.subarray(topicEnd, headEnd), ...(version === 5 ? [0] : [])]
-    const stub = Buffer.from([header, body.length, ...body])
-    stubs.add(stub)
+    let head = rest.subarray(topicStart - 2, headEnd)
+    let properties: Buffer = nothing
+    if (version === 5) {
+      // The length of the properties takes four bytes at most.
+      if (rest.length < Math.min(size, headEnd + 4)) return undefined
+      const bytes = new ByteReader(rest, headEnd, Math.min(size, rest.length))
+      const length = bytes.variableByteInteger()
+      const end = Math.min(size, bytes.position + length)
+      const isRead = length <= maxPropertyBytes
+      if (isRead && rest.length < end) return undefined
+      const all = isRead ? readPropertyList(new ByteReader(rest, bytes.position, end)) : []
+      properties = encodePropertyList(all.filter(([identifier]) => identifier === Property.TopicAlias).slice(0, 1))
+      if (!isRead) onUnread()
+      if (!isRead && topicEnd === topicStart) head = Buffer.concat([unknownTopic, rest.subarray(topicEnd, headEnd)])
+    }
+    const remaining = variableByteInteger(head.length + properties.length)
+    const stub = Buffer.concat([Buffer.of(header), remaining, head, properties])
+    stubs.set(stub, size)
     this.rest = nothing
     this.skipping = size
     this.add(rest)
-    onSkipped(rest.toString("utf8", topicStart, topicEnd), size, header >> 1 & 3)
     return stub
   }
 }

@@ -5,7 +5,7 @@ import { acceptedTopicAliases, announcedReceiveMaximum } from "../../config/sect
 import type { ConnectionSettings } from "../../config/Settings.ts"
 import { markName } from "../../mqtt/bridgeMark.ts"
 import { type ClientConnect, encodeConnect } from "../../mqtt/encodeClient.ts"
-import { noMaximumPacketSize, PacketType } from "../../mqtt/Packet.ts"
+import { PacketType } from "../../mqtt/Packet.ts"
 import { Property } from "../../mqtt/Properties.ts"
 import { lengthPrefixed } from "../../mqtt/propertyList.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
@@ -101,15 +101,17 @@ export const loginOf = (
   brokerName: settings.peer === "" ? brokerName : undefined
 })
 
-/** [MQTT5-3.1.2-24] A remote MQTT 5 broker sends no packet above the Maximum Packet Size. */
+/**
+ * It has no Maximum Packet Size, because the remote broker would discard larger messages without a word
+ * [MQTT5-3.1.2-25]. RemoteInput.ts skips and reports them.
+ */
 export const connectPacket = (login: RemoteLogin): Buffer => {
-  const { brokerName, maximumPacketSize, topicAliasMaximum } = login
+  const { brokerName, topicAliasMaximum } = login
   return encodeConnect({
     ...login,
     properties: [
       [Property.SessionExpiryInterval, login.sessionExpirySeconds],
       [Property.ReceiveMaximum, login.receiveMaximum],
-      ...(maximumPacketSize >= noMaximumPacketSize ? [] : [[Property.MaximumPacketSize, maximumPacketSize] as const]),
       ...(topicAliasMaximum === 0 ? [] : [[Property.TopicAliasMaximum, topicAliasMaximum] as const]),
       ...(brokerName === undefined ? [] : [[Property.UserProperty, [markName, brokerName]] as const])
     ]
@@ -122,8 +124,8 @@ export const connectPacket = (login: RemoteLogin): Buffer => {
  * one address.
  */
 export class RemoteCapabilities {
-  /** The remote broker has sent a message above the Maximum Packet Size of the bridge. */
-  ignoresPacketSize = false
+  /** The bridge has skipped a message whose properties were too large to look for a topic alias in them. */
+  hidesAliases = false
   /** A CONNECT got no response. It may have begun a new session, which the next CONNACK calls present. */
   mayHaveNewSession = false
   private refusesRetain = false
@@ -144,8 +146,7 @@ export class RemoteCapabilities {
       ...login,
       will: will && { ...will, qos: this.refusesQoS ? 0 : will.qos, retain: will.retain && !this.refusesRetain },
       brokerName: this.refusesProperties ? undefined : brokerName,
-      // A message that the bridge skips may set an alias, and later messages would then get a wrong topic.
-      topicAliasMaximum: this.ignoresPacketSize ? 0 : topicAliasMaximum
+      topicAliasMaximum: this.hidesAliases ? 0 : topicAliasMaximum
     }
   }
 }

@@ -3,7 +3,7 @@
 import { generate } from "mqtt-packet"
 import { describe, expect, it } from "vitest"
 import { defaultSettings } from "../../../src/app/settings/catalog.ts"
-import { isStub, OversizedPackets } from "../../../src/features/bridges/RemoteInput.ts"
+import { OversizedPackets, skippedBytes } from "../../../src/features/bridges/RemoteInput.ts"
 import { FrameReader } from "../../../src/mqtt/FrameReader.ts"
 import { eventually } from "../../support/eventually.ts"
 import { publishPacket, ScriptedRemote } from "./support/ScriptedRemote.ts"
@@ -24,46 +24,81 @@ describe("a message above connection.max_packet_size", () => {
     }
     expect((await reader.receivePublishes(2)).map(({ topic }) => topic)).toEqual(["before", "after"])
     expect(remote.status?.dropped).toEqual({ too_large: 3 })
-    expect(remote.broker.lines.filter((line) => line.includes("connection.max_packet_size is 1000"))).toHaveLength(1)
+    expect(remote.broker.lines.filter((line) => line.includes("more than connection.max_packet_size"))).toHaveLength(1)
   })
 
-  it("[MQTT5-3.1.2-24] ends only the first connection of a remote MQTT 5 broker that ignores the announced size", async () => {
+  it("sets its topic alias, and is named by it", async () => {
+    const remote = await ScriptedRemote.start({ topics, connection })
+    const reader = await remote.subscriber()
+    const link = await remote.subscribed()
+    expect(remote.connect?.properties?.maximumPacketSize).toBeUndefined()
+    const properties = { userProperties: { long: "x".repeat(5_000) }, topicAlias: 1 }
+    link.send({ ...publishPacket("camera", large, 0), properties }, { ...publishPacket("", large, 1, 7), properties })
+    link.send({ ...publishPacket("", "small", 0), properties: { topicAlias: 1 } })
+    await link.receive("puback", { messageId: 7 })
+    await reader.receive("publish", { topic: "camera", payload: "small" })
+    expect(remote.status).toMatchObject({ dropped: { too_large: 2 }, reconnects: 0 })
+    expect(remote.alert("bridge_dropped")).toMatch(/a message on camera, but its 305\d+ bytes are more/)
+    expect(remote.alert("qos0_dropped")).toContain("a message on camera")
+  })
+
+  it("ends one connection if its properties are too large to find the topic alias", async () => {
     const remote = await ScriptedRemote.start({ topics, connection })
     const reader = await remote.subscriber()
     const first = await remote.subscribed()
-    expect(remote.connect?.properties?.maximumPacketSize).toBe(1_000)
-    first.send(publishPacket("big", large, 1, 7))
+    const properties = { userProperties: { a: "x".repeat(60_000), b: "x".repeat(60_000) } }
+    first.send({ ...publishPacket("big", "", 1, 7), properties })
     await first.receive("puback", { messageId: 7 })
     await first.receive("disconnect", { reasonCode: 0x95 })
     const second = await remote.subscribed()
     expect(remote.connect?.properties?.topicAliasMaximum).toBeUndefined()
-    second.send(publishPacket("big", large, 0), publishPacket("after", "2", 0))
+    second.send({ ...publishPacket("big", "", 0), properties }, publishPacket("after", "2", 0))
     await reader.receive("publish", { topic: "after" })
     expect(remote.status).toMatchObject({ dropped: { too_large: 2 }, reconnects: 1 })
   })
 
-  it("is taken out wherever the chunks end", () => {
-    const sizes = [0, 90, 95, 96, 200, 3, 20_000, 1]
-    const stream = Buffer.concat(sizes.map((size) => generate(publishPacket("t", "x".repeat(size), 0))))
+  it.each([4, 5] as const)("is taken out wherever the chunks end (version %i)", (version) => {
+    const sizes = [7, 90, 100, 101, 200, 9, 20_000, 8]
+    const overhead = (size: number) => (size > 16_386 ? 7 : size > 129 ? 6 : 5) + version - 4
+    const stream = Buffer.concat(
+      sizes.map((size) =>
+        generate(publishPacket("t", "x".repeat(size - overhead(size)), 0), { protocolVersion: version })
+      )
+    )
     for (const length of [1, 2, 3, 5, 7, 64, 101, 4_000, stream.length]) {
-      const skipped: Array<string> = []
       let at = 0
       const packets = new OversizedPackets({
         maximumPacketSize: 100,
-        version: 4,
+        version,
         take: () => at < stream.length ? stream.subarray(at, at += length) : undefined,
-        onSkipped: (topic, bytes) => skipped.push(`${topic} ${bytes}`)
+        onUnread: () => expect.fail("the properties are small")
       })
       const reader = new FrameReader(100)
-      const read: Array<number | "skipped"> = []
+      const read: Array<number> = []
       for (let bytes = packets.take(); bytes !== undefined; bytes = packets.take()) {
         reader.push(bytes)
-        while (reader.next()) read.push(isStub(reader) ? "skipped" : reader.end - reader.start - 5)
+        while (reader.next()) read.push(-(skippedBytes(reader) ?? reader.start - reader.end))
       }
-      expect(read, `chunks of ${length}`).toEqual([0, 90, 95, "skipped", "skipped", 3, "skipped", 1])
-      expect(skipped).toEqual(["t 101", "t 206", "t 20007"])
+      expect(read, `chunks of ${length}`).toEqual([7, 90, 100, -101, -200, 9, -20_000, 8])
     }
   })
+})
+
+it("names the topic of a message that no entry matches, or that has crossed too many bridges", async () => {
+  const remote = await ScriptedRemote.start({ topics: [{ filter: "in/#", direction: "in" }] })
+  const events: Array<string | undefined> = []
+  const { observers } = remote.broker.broker.services
+  observers.set(events, {
+    clientEvent: (_id, _address, info) => info.event === "messages_dropped" && events.push(info.topic)
+  })
+  const link = await remote.subscribed()
+  const properties = { userProperties: { "hmq-bridge-hop-count": "4" } }
+  link.send(publishPacket("other", "", 1, 1), { ...publishPacket("in/far", "", 1, 2), properties })
+  for (const messageId of [1, 2]) await link.receive("puback", { messageId })
+  expect(remote.status?.dropped).toEqual({ no_mapping: 1, loop: 1 })
+  expect(events).toEqual(["other", "in/far"])
+  expect(remote.alert("bridge_dropped")).toContain("a message on other, but no topic")
+  expect(remote.alert("bridge_limited")).toContain("a message on in/far, but it crosses 4 bridges")
 })
 
 it("drops and counts a message whose topic here is too deep, too long or empty", async () => {
@@ -125,7 +160,7 @@ it("leaves messages at the remote broker while the store is full, and goes on se
     "the warning",
     () => remote.broker.lines.some((line) => line.includes("those of the remote broker wait there"))
   )
-  link.send({ cmd: "puback", messageId })
+  link.send(publishPacket("in/fleeting", "", 0), { cmd: "puback", messageId })
   await eventually("the queue is empty", () => remote.status?.connections[0]?.queuedMessages === 0)
   isFull = false
   link.send({ cmd: "pingresp" })
@@ -133,7 +168,8 @@ it("leaves messages at the remote broker while the store is full, and goes on se
   const again = await remote.accept({ sessionPresent: true })
   again.send(publishPacket("in", "kept", 1, 9, true))
   await again.receive("puback", { messageId: 9, reasonCode: 0 })
-  expect(remote.status?.dropped).toEqual({})
+  expect(remote.status?.dropped).toEqual({ refused: 1 })
+  expect(remote.alert("qos0_dropped")).toContain("in/fleeting, but the store takes no messages")
 })
 
 it("reports a packet that is not valid as a failure", async () => {

@@ -50,6 +50,18 @@ describe("bridges in a circle", () => {
     })
   }
 
+  it("end a loop whose mappings change the topic in each round, and count its last copy", async () => {
+    const more = { maxHops: 100 }
+    const longer = [{ ...everything, direction: "in", localPrefix: "x/" }] as const
+    await start(2, [{ from: 0, to: 1, topics: out, more }, { from: 0, to: 1, topics: longer, more }])
+    const subscriber = await net.at(0).connect(5)
+    await subscriber.subscribe("#", 0)
+    await (await net.at(0).connect(5)).publish("a", "1", { qos: 1 })
+    await net.settle()
+    assert.deepStrictEqual((await publishesOf(subscriber)).map(({ topic }) => topic), ["a", "x/a", "x/x/a"])
+    assert.deepStrictEqual(net.at(0).broker.extensions.get(BridgesService)?.list()[1]?.dropped, { loop: 1 })
+  })
+
   it("bring a retained message once that was there before the bridges", async () => {
     net = new BridgedBrokers()
     const links = [{ from: 0, to: 1, topics }, { from: 1, to: 0, topics }, { from: 0, to: 1, topics }]

@@ -191,6 +191,11 @@ export class Incoming implements PublishHandler, RateOwner {
     this.waiting(message, packetIdentifier, tooFast).wait()
   }
 
+  /** Neither publishes nor acknowledges the message. Later messages may use the topic alias that it sets. */
+  passOver(reader: FrameReader): Message {
+    return this.decode(reader)
+  }
+
   /** Part of `PublishHandler`: the first half of `onPublish`. */
   read(reader: FrameReader): Received {
     const decoded = this.decode(reader)

@@ -63,6 +63,11 @@ export class ScriptedRemote {
     return this.broker.broker.extensions.get(BridgesService)?.list()[0]
   }
 
+  /** The detail of the active alert of this kind. */
+  alert(name: string): string | undefined {
+    return this.broker.broker.services.log.alerts.active.find(({ kind }) => kind.name === name)?.detail
+  }
+
   /** Starts the broker again with its data. */
   async restart(): Promise<void> {
     const { journal, settings } = this.broker.broker.services
