@@ -31,6 +31,8 @@ export interface StateSession extends SessionView, Pick<ValueSession, "expectsMe
   save(): void
   /** Records the session's row in its next turn, once for many changes. Nobody waits for the commit. */
   saveSoon(): void
+  /** Set if the client confirms what it has read, as the remote broker of a bridge does. It has all earlier values. */
+  readonly unconfirmedSince?: number
 }
 
 /** How long a message may stay in the buffers of a slow link, in ms. */
@@ -68,8 +70,11 @@ const searchOf = ({ lazyOutgoing }: StateSession): LastValues | undefined => {
 // --- the store and other nodes ---------------------------------------------------------------------------------------
 
 /** The time from which on the client would lack values if its link were dead. */
-const doubtedSince = ({ services: { scheduler: { now } } }: StateSession, client: ClientConnection): number =>
-  client.connectedAt > 0 ? Math.max(client.connectedAt, now - doubtMillis(client)) : now
+const doubtedSince = (session: StateSession, client: ClientConnection): number => {
+  const { services: { scheduler: { now } }, unconfirmedSince } = session
+  if (unconfirmedSince !== undefined) return Math.min(unconfirmedSince, now + 1)
+  return client.connectedAt > 0 ? Math.max(client.connectedAt, now - doubtMillis(client)) : now
+}
 
 /** A waiting value with QoS 0 is in no store. A value in flight is repeated, perhaps after a later one with QoS 0. */
 const waitingSince = ({ lazyOutgoing: outgoing }: StateSession): number => {
@@ -163,6 +168,12 @@ export const noteLeaving = (session: StateSession, client: ClientConnection, has
     owed.sentAt = Infinity
     shrink(subscriptions)
   }
+}
+
+/** The client has read all that was sent before this time. */
+export const confirmValues = (session: StateSession, before: number): void => {
+  const owed = session.subscriptions?.owed
+  if (typeof owed === "object") confirm(session, owed, before)
 }
 
 /** Forgets what was sent before this time. By default that is the time before which the link has worked for sure. */
