@@ -25,7 +25,7 @@ interface Waiter {
   readonly resolve: () => void
 }
 
-const cut = (buffer: Buffer): { frame: Buffer; rest: Buffer } | undefined => {
+export const cut = (buffer: Buffer): { frame: Buffer; rest: Buffer } | undefined => {
   let length = 0
   let at = 1
   for (let shift = 0; shift < 28; shift += 7, at++) {

@@ -3,15 +3,17 @@
 import { RateMeter } from "../../base/std/RateMeter.ts"
 import { queuedBytesOf } from "../../broker/consumer/WaitingMessages.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
+import type { Message } from "../../mqtt/Message.ts"
 import { bridgeQueueNearlyFull } from "./alerts.ts"
 import type { BridgeConnections } from "./BridgeConnections.ts"
 import type { BridgeHistory } from "./history/BridgeHistory.ts"
 import type { BridgeStatus, QueueLimit } from "./BridgeStatus.ts"
 import type { BridgeTally } from "./BridgeTally.ts"
 import type { BridgeSettings } from "./settings/bridges.ts"
+import type { RemoteValues } from "./states/RemoteValues.ts"
 import type { LoopWatch } from "./topics/LoopWatch.ts"
 
-interface BridgeParts extends Pick<Bridge, "connections" | "history" | "loops" | "settings" | "tally"> {
+interface BridgeParts extends Pick<Bridge, "connections" | "history" | "loops" | "settings" | "tally" | "values"> {
   readonly log: EventLog
 }
 
@@ -23,6 +25,7 @@ export class Bridge {
   settings: BridgeSettings
   readonly tally: BridgeTally
   loops: LoopWatch
+  readonly values: RemoteValues
   readonly connections: BridgeConnections
   readonly history: BridgeHistory
   /** Set if an operator has started or stopped the bridge. Undefined: the settings decide. */
@@ -33,10 +36,11 @@ export class Bridge {
   private readonly out = new RateMeter(lastTenSeconds)
   private readonly in = new RateMeter(lastTenSeconds)
 
-  constructor({ connections, history, log, loops, settings, tally }: BridgeParts) {
+  constructor({ connections, history, log, loops, settings, tally, values }: BridgeParts) {
     this.settings = settings
     this.tally = tally
     this.loops = loops
+    this.values = values
     this.connections = connections
     this.history = history
     this.log = log
@@ -46,10 +50,19 @@ export class Bridge {
     return this.ordered === undefined ? this.settings.start !== "manual" : this.ordered === "started"
   }
 
+  /** A local message is about to replace this retained one, which may be from the remote broker. */
+  onReplaced(retained: Message): void {
+    const parts = this.connections.all[0]?.parts
+    if (parts?.clientId === retained.publisher && !parts.mappings.isTwoWay(retained.topic)) {
+      this.values.replace(retained)
+    }
+  }
+
   /** Called once a second. */
   measure(now: number): void {
     this.out.take(this.tally.messagesOut, now)
     this.in.take(this.tally.messagesIn, now)
+    this.connections.all[0]?.checkStatus()
     const sessions = this.connections.all.flatMap(({ session }) => session ?? [])
     this.checkQueues("queue_messages", sessions.map(({ pending }) => pending), this.settings.queueMessages)
     this.checkQueues("queue_bytes", sessions.map(queuedBytesOf), this.settings.queueBytes)

@@ -15,6 +15,7 @@ import type { ConsumerParts } from "../../broker/consumer/SessionClient.ts"
 import { WaitingMessages } from "../../broker/consumer/WaitingMessages.ts"
 import { PublishQueue } from "../../broker/publish/PublishQueue.ts"
 import { brokerSource } from "../../broker/publish/Source.ts"
+import { BridgeSession } from "../../broker/session/bridges/BridgeSession.ts"
 import type { Session } from "../../broker/session/Session.ts"
 import { shownAddress } from "../../config/shownAddress.ts"
 import type { Parts } from "../../manage/server/NodeParts.ts"
@@ -31,6 +32,7 @@ import { loginOf, protocolsFor, RemoteCapabilities, sendsRetain, statusPayload }
 import type { RemoteFilters } from "./RemoteSubscriptions.ts"
 import type { BridgeSettings } from "./settings/bridges.ts"
 import { remoteLimits } from "./settings/remoteLimits.ts"
+import type { RemoteValues } from "./states/RemoteValues.ts"
 import type { LoopWatch } from "./topics/LoopWatch.ts"
 import type { TopicMappings } from "./topics/TopicMappings.ts"
 
@@ -53,6 +55,7 @@ export interface ConnectionParts extends ConsumerParts {
   readonly identity: () => string
   readonly mappings: TopicMappings
   readonly loops: LoopWatch
+  readonly values: RemoteValues
   /**
    * The filters that this connection subscribes to at the remote broker. Only the first connection of a bridge
    * subscribes to anything.
@@ -90,6 +93,9 @@ const maxWaitingStatuses = 100
 /** While the remote is unreachable, the state alternates between "connecting" and "waiting". Both are one phase. */
 const phaseOf = (state: BridgeState): BridgeState => state === "connecting" ? "waiting" : state
 
+const saysDisconnected = (status: Message): boolean =>
+  status.payloadLength === 1 && status.payload.equals(statusPayload(false))
+
 const handlers: Omit<TcpHandlers<RemoteConnection>, "open"> = {
   data: (connection, chunk) => connection.onChunk(chunk),
   drain: (connection) => connection.onDrain(),
@@ -114,6 +120,7 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
   private failedAt: number | undefined
   private retryAt = 0
   private readonly statusQueue: PublishQueue
+  private correctedStatus: Message | undefined
   private backoffMillis = 0
   private readonly waiting = new WaitingMessages()
   private address = 0
@@ -360,10 +367,32 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
     this.publishStatus(isConnected === true)
   }
 
-  /** Only the first connection of a bridge publishes its status. */
+  /** Only the first connection of a bridge publishes its status, here and at the remote broker. */
+  private get hasStatus(): boolean {
+    return this.parts.index === 0
+  }
+
+  /** Called once a second. Another node publishes "0" when it starts or hands the bridge over, which may be late. */
+  checkStatus(): void {
+    const { session, parts: { settings: { localStatusTopic } } } = this
+    if (this.state !== "connected" || localStatusTopic === "" || !(session instanceof BridgeSession)) return
+    const status = session.retainedOn(localStatusTopic)
+    if (status === undefined || status === this.correctedStatus || !saysDisconnected(status)) return
+    this.correctedStatus = status
+    this.publishStatus(true)
+  }
+
+  /** The status topics may lie within the incoming topics. Then the will of the last connection comes back. */
+  private isOldStatus(message: Message, here: string): boolean {
+    const { localStatusTopic, remoteStatusTopic } = this.parts.settings
+    if ((message.topic !== remoteStatusTopic && here !== localStatusTopic) || !saysDisconnected(message)) return false
+    if (message.topic === remoteStatusTopic && this.connection?.isAccepted === true) this.connection.tellStatus(true)
+    return true
+  }
+
   private publishStatus(isConnected: boolean): void {
-    const { index, settings: { localStatusTopic } } = this.parts
-    if (localStatusTopic === "" || index !== 0) return
+    const { localStatusTopic } = this.parts.settings
+    if (localStatusTopic === "" || !this.hasStatus) return
     const message = Message.make({
       topic: localStatusTopic,
       payload: statusPayload(isConnected),
@@ -416,17 +445,26 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
     const { capabilities } = this
     const limits = remoteLimits(settings.peer)
     const login = capabilities.fitted(
-      loginOf(settings, this.protocols[this.protocolIndex], {
-        ...access,
-        clientId: remoteClientId,
-        brokerName: identity(),
-        connection
-      })
+      loginOf(
+        { ...settings, remoteStatusTopic: this.hasStatus ? settings.remoteStatusTopic : "" },
+        this.protocols[this.protocolIndex],
+        {
+          ...access,
+          clientId: remoteClientId,
+          brokerName: identity(),
+          connection
+        }
+      )
     )
     return {
       ...consumer,
       login,
       capabilities,
+      mappings,
+      address: this.addressInUse,
+      statusTopic: settings.remoteStatusTopic,
+      takesRetain: connection.retainAvailable,
+      publishHere: (message: Message) => this.statusQueue.push(message),
       translation: new BridgeTranslation({
         mappings,
         tally,
@@ -438,7 +476,8 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
         maxHops: settings.maxHops,
         mapsResponseTopic: settings.mapResponseTopic,
         version: login.version,
-        loops
+        loops,
+        isOldStatus: (message, here) => this.isOldStatus(message, here)
       }),
       tally,
       remoteLimits: limits,

@@ -14,6 +14,7 @@ import type { BridgeDrop } from "./BridgeStatus.ts"
 import type { BridgeTally } from "./BridgeTally.ts"
 import { skippedBytes } from "./RemoteInput.ts"
 import { type RemoteLimits, sizeError } from "./settings/remoteLimits.ts"
+import type { CatchUp } from "./states/CatchUp.ts"
 import type { LoopWatch } from "./topics/LoopWatch.ts"
 import type { TopicMappings } from "./topics/TopicMappings.ts"
 
@@ -32,6 +33,8 @@ export interface TranslationParts {
   readonly version: ProtocolVersion
   /** All connections of a bridge share it. */
   readonly loops: LoopWatch
+  /** True if the remote broker returns a "0" of this bridge, which is connected. `here` is the local topic. */
+  readonly isOldStatus: (message: Message, here: string) => boolean
 }
 
 /** HiveMQ counts in this user property how many bridges a message has crossed. */
@@ -49,6 +52,8 @@ const withoutRequest = (message: Message): Message =>
 export class BridgeTranslation implements Translation {
   maximumQoS: QoS
   sendsRetain: boolean
+  /** Set when the connection has its session. */
+  catchUp: CatchUp | undefined = undefined
   private readonly parts: TranslationParts
   /** The last topic that a mapping has changed. Most messages have the same topic as the one before. */
   private lastName: TopicName | undefined = undefined
@@ -121,6 +126,7 @@ export class BridgeTranslation implements Translation {
       return undefined
     }
     tally.messagesOut++
+    if (message.retain && this.sendsRetain) this.catchUp?.onSent(message)
     if (mapped.topic === topic) return isMarked ? sent.forBridge(sent.topicName) : sent
     if (this.lastName?.text !== mapped.topic) this.lastName = topics.of(mapped.topic)
     return isMarked ? sent.forBridge(this.lastName) : sent.withTopic(this.lastName)
@@ -129,12 +135,14 @@ export class BridgeTranslation implements Translation {
   toBroker(message: Message): Message | undefined {
     const { loops, mappings, scheduler, tally, topics } = this.parts
     const { topic } = message
+    if (this.catchUp?.takesResponse(message) === true) return undefined
     const bytes = skippedBytes(message)
     if (bytes !== undefined) {
       return this.giveUp("too_large", message, `its ${bytes} bytes are more than connection.max_packet_size`)
     }
     const mapped = mappings.toBroker(topic)
     if (mapped === undefined) return this.giveUp("no_mapping", message, "no topic of the bridge's settings matches it")
+    if (this.parts.isOldStatus(message, mapped.topic)) return undefined
     if (mapped.error !== undefined) return this.giveUp("refused", message, `its topic here ${mapped.error}`)
     if (mappings.refusesControl && message.hasControlProperty) {
       return this.giveUp("refused", message, `a property has ${controlCharacter}`)
@@ -146,12 +154,14 @@ export class BridgeTranslation implements Translation {
     }
     const tooFar = this.hopsError(message)
     if (tooFar !== undefined) return this.giveUp("loop", message, tooFar)
+    const retain = message.retain && this.parts.takesRetain
+    const isSame = mapped.topic === topic && retain === message.retain && responseTopic === given
+    const properties = responseTopic === given ? {} : { properties: { ...message.properties, responseTopic } }
+    const here = isSame ? message : renamedMessage(message, mapped.topic, topics, { ...properties, retain })
+    if (retain && this.catchUp?.admits(here, mapped) === false) return undefined
     if (message.mark === undefined) loops.comes(message, mapped.topic, scheduler.now)
     tally.messagesIn++
-    const retain = message.retain && this.parts.takesRetain
-    if (mapped.topic === topic && retain === message.retain && responseTopic === given) return message
-    const properties = responseTopic === given ? message.properties : { ...message.properties, responseTopic }
-    return renamedMessage(message, mapped.topic, topics, { properties, retain })
+    return here
   }
 
   private giveUp(drop: BridgeDrop, message: Message, why: string): undefined {

@@ -40,6 +40,7 @@ import { ensureHistory } from "./history/StoredHistory.ts"
 import type { BridgeSettings, BridgeTopic } from "./settings/bridges.ts"
 import { withMadeBridges } from "./settings/madeBridges.ts"
 import { remoteLimits } from "./settings/remoteLimits.ts"
+import { RemoteValues } from "./states/RemoteValues.ts"
 import { LoopWatch, stoppedMillis } from "./topics/LoopWatch.ts"
 import { TopicMappings } from "./topics/TopicMappings.ts"
 
@@ -159,6 +160,12 @@ export class Bridges {
     return [...this.byName.values()].map((bridge) => bridge.status(placement.nodeOf(bridge.settings.name)))
   }
 
+  /** `message` is about to replace a retained message. */
+  onReplaced(retained: Message, message: Message): void {
+    if (retained.publisher === message.publisher || !isOfAnyBridge(retained.publisher)) return
+    for (const bridge of this.byName.values()) bridge.onReplaced(retained)
+  }
+
   /** Starts or stops a bridge in the whole cluster. Returns false if the settings have no such bridge. */
   order(name: string, ordered: "started" | "stopped"): boolean {
     if (!this.byName.has(name)) return false
@@ -253,6 +260,7 @@ export class Bridges {
       const bridge: Bridge = new Bridge({
         settings: one,
         tally,
+        values: new RemoteValues(name, sessions.bridges),
         loops: this.watchLoops(name),
         connections,
         history,
@@ -294,7 +302,9 @@ export class Bridges {
       const parts = { ...retired(session), core, zone: core.zoneOf(this.settings, zone), sessions, clientId }
       openSession(parts, supervisor, (failure) => failure === undefined || logNoSession(parts, failure))
     }
-    if (isGone) sessions.bridges.order(name, undefined)
+    if (!isGone) return
+    sessions.bridges.order(name, undefined)
+    sessions.bridges.forgetValues(name)
   }
 
   /** Other nodes and workers read their settings a little later, and a session may be on its way here meanwhile. */
@@ -352,7 +362,7 @@ export class Bridges {
     return new TopicMappings(topics, remoteLimits(peer), publishLimitsOf(this.settings))
   }
 
-  private partsOf({ history, loops, settings, tally }: Bridge, index: number, one = settings): ConnectionParts {
+  private partsOf({ history, loops, settings, tally, values }: Bridge, index: number, one = settings): ConnectionParts {
     const { identity, onState, run, core, sessions, supervisor } = this.parts
     const mappings = this.mappingsOf(one, one.topics)
     const clientIdAtRemote = () => index === 0 ? this.clientIdOf(one) : `${this.clientIdOf(one)}-${index + 1}`
@@ -371,6 +381,7 @@ export class Bridges {
       identity,
       mappings,
       loops,
+      values,
       filters: index === 0 ? mappings.remoteFilters : noFilters,
       formerFilters: () => index === 0 ? history.formerFilters : [],
       tally,

@@ -39,8 +39,9 @@ import { type InputParts, RemoteInput } from "./RemoteInput.ts"
 import { connectPacket, statusPacket } from "./remoteLogin.ts"
 import { RemoteSubscriptions, type WantedSubscriptions } from "./RemoteSubscriptions.ts"
 import type { RemoteLimits } from "./settings/remoteLimits.ts"
+import { CatchUp, type CatchUpParts } from "./states/CatchUp.ts"
 
-export interface RemoteParts extends ConsumerParts, InputParts, WantedSubscriptions {
+export interface RemoteParts extends ConsumerParts, InputParts, WantedSubscriptions, Omit<CatchUpParts, "filters"> {
   readonly core: Parts<"arena" | "counters" | "log" | "memory" | "scheduler" | "wheel">
   readonly translation: BridgeTranslation
   readonly tally: BridgeTally
@@ -73,6 +74,8 @@ type Phase = (typeof Phase)[keyof typeof Phase]
 
 /** A remote broker that does not close its half of the connection is cut off after this time, in ms. */
 const lingerMillis = 2_000
+/** The time that a remote broker may need to publish a will, in ms. */
+const lateWillMillis = 5_000
 
 /** A remote broker that refuses a message closes the connection this soon. A later end may be a break of the link. */
 const refusalMillis = 10_000
@@ -115,6 +118,9 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
   private drained = false
   private socketGone = false
   private readonly subscriptions: RemoteSubscriptions
+  private catchUp: CatchUp | undefined
+  /** When the status is published again, the latest time first. */
+  private statusDueAt: Array<number> = []
 
   constructor(socket: TcpSocket, parts: RemoteParts, owner: RemoteOwner) {
     const { answerTimeoutMillis, core, login, remoteLimits, timeouts, zone } = parts
@@ -235,6 +241,7 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
       return this.disconnect("the store takes messages again")
     }
     if (this.timer?.active === false) this.onDeadline(this.scheduler.now)
+    if (this.accepting) this.catchUp?.run()
   }
 
   private get isOver(): boolean {
@@ -314,6 +321,7 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
     const now = this.scheduler.refresh()
     const pingedAt = this.progress.onPingresp(this.oldestSentAt, now)
     if (pingedAt !== undefined) this.roundTripMillis = now - pingedAt
+    this.catchUp?.onPingresp()
     if (!this.accepting) this.accept()
   }
 
@@ -419,14 +427,28 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
     for (const packet of this.subscriptions.requests(connack)) this.outlet.appendBytes(packet)
     this.warnOf(this.subscriptions.unsupported(connack))
     const session = this.present
-    const isLost = !connack.sessionPresent || this.parts.capabilities.mayHaveNewSession
-    if (session instanceof BridgeSession) session.command({ _tag: "Step", run: () => session.resendRetained(isLost) })
+    if (session instanceof BridgeSession) this.beginCatchUp(session, connack)
     // A message that may have ended earlier connections is sent only after this connection has proved to work.
     // Otherwise the message would be blamed for a network failure.
     if (this.parts.isCautious) this.ping()
     else this.accept()
     this.setTimer(this.nextCheckAt)
     this.wake()
+  }
+
+  private beginCatchUp(session: BridgeSession, offer: ReceivedConnack): void {
+    const { outlet, parts, subscriptions } = this
+    this.catchUp = this.translation.catchUp = new CatchUp(parts, {
+      session,
+      subscriptions,
+      offer,
+      send: (packets) => {
+        for (const packet of packets) outlet.appendBytes(packet)
+      },
+      ping: () => this.ping(),
+      holdsAcks: () => this.incoming?.holdsAcks === true || this.isDeferring,
+      wake: () => this.wake()
+    }, subscriptions.isReplaying)
   }
 
   /** From now on the session sends its messages. */
@@ -436,11 +458,13 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
     this.nextPingAt = this.connectedAt + this.pingMillis
     this.session?.wake()
     this.tellStatus(true)
+    // The will of the last connection may come late: from another node of a cluster, or when its keep alive runs out.
+    this.statusDueAt = [4 * this.pingMillis, 0].map((wait) => this.connectedAt + wait + lateWillMillis)
     this.owner.connectionReady(this)
   }
 
   /** Publishes the status of the bridge at the remote broker. If the connection breaks, the will does this. */
-  private tellStatus(isConnected: boolean): void {
+  tellStatus(isConnected: boolean): void {
     const { login: { version, will }, tally } = this.parts
     if (will === undefined) return
     // [MQTT5-3.2.2-14] [MQTT5-3.2.2-15]
@@ -469,7 +493,8 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
 
   // --- time --------------------------------------------------------------------------------------------------------
 
-  private setTimer(deadline: number): void {
+  private setTimer(time: number): void {
+    const deadline = this.accepting && !this.isOver ? Math.min(time, this.statusDueAt.at(-1) ?? Infinity) : time
     if (this.timer !== undefined) this.parts.core.wheel.cancel(this.timer)
     // Nothing tells a deferring bridge that there is room again, so it looks once a second.
     const latest = this.isDeferring ? this.scheduler.now + 1_000 : Infinity
@@ -500,6 +525,10 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
     }
     this.checkProgress(now)
     if (this.isOver) return
+    if (now >= (this.statusDueAt.at(-1) ?? Infinity)) {
+      this.statusDueAt.pop()
+      this.tellStatus(true)
+    }
     if (now >= this.nextPingAt) {
       this.nextPingAt = now + this.pingMillis
       // During a long download, the remote broker gets nothing else that keeps the connection alive.
@@ -524,6 +553,7 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
   private ping(): void {
     this.progress.onPing(this.scheduler.now)
     this.outlet.appendBytes(pingreq)
+    this.catchUp?.onPing()
   }
 
   /** When this connection has sent the oldest message that is still unacknowledged. Infinity: there is none. */
@@ -571,6 +601,7 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
       this.socket.end()
       this.setTimer(this.scheduler.now + lingerMillis)
     }
+    this.catchUp?.close()
     this.detach()
     this.owner.connectionEnded(this, ending)
     this.wakeLast()
@@ -584,6 +615,7 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
     if (this.timer !== undefined) this.parts.core.wheel.cancel(this.timer)
     if (!this.socketGone) this.socket.destroy()
     if (!crashed) return
+    this.catchUp?.close()
     this.owner.connectionEnded(this, {
       reason: "an error in the broker",
       isByRemote: false,

@@ -2,6 +2,7 @@
 // acks. Plain state of one RemoteConnection. No packet has more than the remote broker accepts. A subscription counts
 // only if the remote broker has confirmed it, so the next connection repeats a request that was lost or refused.
 import type { RefusedFilter } from "../../broker/consumer/SessionClient.ts"
+import { lastMessageIdentifier } from "../../broker/session/bridges/BridgeSession.ts"
 import { ByteReader } from "../../mqtt/ByteReader.ts"
 import type { ReceivedConnack } from "../../mqtt/decodeConnack.ts"
 import { encodeSubscribe, encodeUnsubscribe, SubscriptionOption } from "../../mqtt/encodeClient.ts"
@@ -48,6 +49,10 @@ export const unsupportedReason = (offer: RemoteOffer, topicFilter: string): numb
 }
 
 export class RemoteSubscriptions {
+  /** How many topics of the last `question` the remote broker has refused. */
+  refusedQuestions = 0
+  /** True if `requests` has asked for the retained messages of all filters. */
+  isReplaying = false
   private readonly wanted: WantedSubscriptions
   private readonly version: ProtocolVersion
   /** The session counts its packet identifiers up from 1, so these count down from the other end. */
@@ -66,8 +71,8 @@ export class RemoteSubscriptions {
   }
 
   /**
-   * A remote broker that has kept the session only gets the changes. With MQTT 3, a repeated SUBSCRIBE would bring all
-   * retained messages again.
+   * A remote broker that has kept the session only gets the changes. `renewals` asks for its retained messages later,
+   * when its backlog has passed.
    */
   *requests(offer: RemoteOffer): Iterable<Uint8Array> {
     const { sessionPresent } = offer
@@ -82,13 +87,55 @@ export class RemoteSubscriptions {
     const missing = [...filters].filter(([filter, qos]) =>
       atRemote.get(filter) !== qos && unsupportedReason(offer, filter) === undefined
     )
-    for (const alike of Map.groupBy(missing, ([filter, qos]) => qos | bridgeOptions(filter)).values()) {
+    this.isReplaying = !sessionPresent || (version !== 5 && missing.length === filters.size)
+    yield* this.subscribe(missing, SubscriptionOption.NewRetained, offer)
+  }
+
+  /** [MQTT-3.8.4-3] A repeated SUBSCRIBE brings the retained messages again, and interrupts no other messages. */
+  renewals(offer: RemoteOffer): Iterable<Uint8Array> {
+    const { atRemote, filters } = this.wanted
+    const granted = [...filters].filter(([filter, qos]) => atRemote.get(filter) === qos && !sharePrefix.test(filter))
+    return this.subscribe(granted, 0, offer)
+  }
+
+  private *subscribe(
+    wanted: ReadonlyArray<readonly [string, QoS]>,
+    retainHandling: number,
+    offer: RemoteOffer
+  ): Iterable<Uint8Array> {
+    for (const alike of Map.groupBy(wanted, ([filter, qos]) => qos | bridgeOptions(filter)).values()) {
       const [first = "", qos = 0] = alike[0] ?? []
-      const options = bridgeOptions(first) | SubscriptionOption.NewRetained
+      const options = bridgeOptions(first) | retainHandling
       for (const topicFilters of this.inPackets(alike.map(([filter]) => filter), offer)) {
-        yield encodeSubscribe(version, this.identifierFor(topicFilters), { topicFilters, qos, options, properties: [] })
+        const subscribe = { topicFilters, qos, options, properties: [] }
+        yield encodeSubscribe(this.version, this.identifierFor(topicFilters), subscribe)
       }
     }
+  }
+
+  /**
+   * Subscribes to topics for the retained messages of other publishers. An own one may be old, as after a restore from a
+   * backup. If the link breaks, the next connection unsubscribes.
+   */
+  *question(topics: ReadonlyArray<string>, offer: RemoteOffer): Iterable<Uint8Array> {
+    const possible = topics.filter((topic) => unsupportedReason(offer, topic) === undefined)
+    this.refusedQuestions = 0
+    for (const topic of possible) this.wanted.atRemote.set(topic, "unsure")
+    for (const topicFilters of this.inPackets(possible, offer)) {
+      const subscribe = { topicFilters, qos: 0, options: SubscriptionOption.NoLocal, properties: [] } as const
+      yield encodeSubscribe(this.version, this.identifierFor(topicFilters), subscribe)
+    }
+  }
+
+  *endQuestion(topics: ReadonlyArray<string>, offer: RemoteOffer): Iterable<Uint8Array> {
+    for (const topicFilters of this.inPackets(topics.filter((topic) => this.wanted.atRemote.has(topic)), offer)) {
+      yield encodeUnsubscribe(this.version, this.identifierFor(topicFilters), topicFilters, [])
+    }
+  }
+
+  /** True if no request waits for its acknowledgement. */
+  get isAnswered(): boolean {
+    return this.pending.size === 0
   }
 
   /** Returns the filters that `requests` leaves out. */
@@ -110,8 +157,14 @@ export class RemoteSubscriptions {
     for (const [index, topicFilter] of topicFilters.entries()) {
       const reasonCode = codes[index] ?? ReasonCode.UnspecifiedError
       const qos = filters.get(topicFilter)
-      if (reasonCode >= 0x80 || reasonCode < (qos ?? 0)) refused.push({ topicFilter, reasonCode })
-      if (reasonCode < 0x80) atRemote.set(topicFilter, qos ?? "unsure")
+      if (qos === undefined) {
+        if (reasonCode < 0x80) continue
+        this.refusedQuestions++
+        atRemote.delete(topicFilter)
+        continue
+      }
+      if (reasonCode >= 0x80 || reasonCode < qos) refused.push({ topicFilter, reasonCode })
+      if (reasonCode < 0x80) atRemote.set(topicFilter, qos)
     }
     return refused
   }
@@ -123,6 +176,7 @@ export class RemoteSubscriptions {
   }
 
   private identifierFor(topicFilters: ReadonlyArray<string>): number {
+    if (this.identifier <= lastMessageIdentifier) this.identifier = 65_535
     this.pending.set(this.identifier, topicFilters)
     return this.identifier--
   }

@@ -1,6 +1,7 @@
 // Runs the bridges of a node.
 import { Effect, Layer } from "effect"
 import { addHooks } from "../../manage/feature/Extension.ts"
+import { observe } from "../../manage/feature/observe.ts"
 import { parts } from "../../manage/feature/parts.ts"
 import { Bridges } from "./Bridges.ts"
 import { BridgesService } from "./BridgesService.ts"
@@ -18,6 +19,7 @@ export const layer = Layer.effect(BridgesService)(Effect.gen(function* () {
     "memory",
     "monitor",
     "placement",
+    "retainer",
     "scheduler",
     "sessions",
     "supervise",
@@ -33,6 +35,12 @@ export const layer = Layer.effect(BridgesService)(Effect.gen(function* () {
     onState: node.sys.bridgeChanged
   })
   node.monitor.add(bridges, checks)
+  yield* observe({
+    messageAccepted: (message) => {
+      const retained = message.retain ? node.retainer.get(message.topic) : undefined
+      if (retained !== undefined) bridges.onReplaced(retained, message)
+    }
+  })
   yield* addHooks({
     apply: (settings) => bridges.apply(settings),
     beforeMetrics: Effect.suspend(() => bridges.readWaiting),

@@ -118,6 +118,8 @@ export const connectPacket = (login: RemoteLogin): Buffer => {
   })
 }
 
+const maxUnansweredQuestions = 3
+
 /**
  * Remembers what a remote broker has refused or done wrong, so that the next CONNECT avoids it. A client learns the
  * limits of a server only from CONNACK, and the will is in CONNECT already. Plain state of one BridgeConnection, for
@@ -128,9 +130,28 @@ export class RemoteCapabilities {
   hidesAliases = false
   /** A CONNECT got no response. It may have begun a new session, which the next CONNACK calls present. */
   mayHaveNewSession = false
+  /** The topics of the last two questions (states/CatchUp.ts), with their local topics. Messages may still follow. */
+  askedTopics: ReadonlyMap<string, string> = new Map()
+  private lastQuestion: ReadonlyMap<string, string> = new Map()
+  private unansweredQuestions = 0
   private refusesRetain = false
   private refusesQoS = false
   private refusesProperties = false
+
+  /** Some brokers refuse a subscription by closing the connection. */
+  get takesQuestions(): boolean {
+    return this.unansweredQuestions < maxUnansweredQuestions
+  }
+
+  ask(topics: ReadonlyMap<string, string>): void {
+    this.askedTopics = new Map([...this.lastQuestion, ...topics])
+    this.lastQuestion = topics
+    this.unansweredQuestions++
+  }
+
+  answered(isGranted: boolean): void {
+    this.unansweredQuestions = isGranted ? 0 : maxUnansweredQuestions
+  }
 
   refused(reasonCode: number): void {
     if (reasonCode === ReasonCode.RetainNotSupported) this.refusesRetain = true

@@ -28,6 +28,17 @@ export interface BridgeSize {
   readonly older: number | undefined
 }
 
+/** How far the remote broker of a connection has the retained messages (ConfirmedValues.ts). */
+export interface RetainedSync {
+  /** It has read those from before this time. Undefined before the first connection. */
+  readonly since: number | undefined
+  /** The hash of its address. Undefined before the first connection. */
+  readonly remote: number | undefined
+}
+
+/** Replaced values are kept only while the register has fewer entries, so that they leave room for all others. */
+const maxWithReplaced = 20_000
+
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 
@@ -131,6 +142,43 @@ export class BridgeRegister extends ReplicatedRecords<string> {
 
   setPendingRetained(clientId: string, isPending: boolean): void {
     this.setQuietly(`retained ${clientId}`, isPending ? "owed" : undefined)
+  }
+
+  syncOf(clientId: string): RetainedSync {
+    const [since, remote] = this.entries.get(`sync ${clientId}`)?.split(" ").map(Number) ?? []
+    return { since, remote }
+  }
+
+  setSync(clientId: string, since: number, remote: number): void {
+    this.setQuietly(`sync ${clientId}`, `${since} ${remote}`)
+  }
+
+  /** The topics on which the values of both brokers have crossed, in the format of features/bridges/states/Crossings.ts. */
+  crossingsOf(bridge: string): string {
+    return this.entries.get(`crossed ${bridge}`) ?? ""
+  }
+
+  setCrossings(bridge: string, text: string): void {
+    if (text !== this.crossingsOf(bridge)) this.setQuietly(`crossed ${bridge}`, text === "" ? undefined : text)
+  }
+
+  /** The digest of the remote broker's retained message that a local one has replaced. */
+  replacedOf(bridge: string, topicKey: string): number | undefined {
+    const digest = this.entries.get(`replaced ${bridge} ${topicKey}`)
+    return digest === undefined ? undefined : Number(digest)
+  }
+
+  setReplaced(bridge: string, topicKey: string, digest: number | undefined): void {
+    const key = `replaced ${bridge} ${topicKey}`
+    const hasRoom = digest !== undefined && this.size < maxWithReplaced
+    if (hasRoom || this.entries.has(key)) this.setQuietly(key, digest?.toString())
+  }
+
+  /** Forgets what is known of the remote broker's values, when a bridge is removed. */
+  forgetValues(bridge: string): void {
+    this.setCrossings(bridge, "")
+    const replaced = [...this.entries.keys()].filter((key) => key.startsWith(`replaced ${bridge} `))
+    for (const key of replaced) this.setQuietly(key, undefined)
   }
 
   // --- the name at the remote brokers ------------------------------------------------------------------------------

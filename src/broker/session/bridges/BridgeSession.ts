@@ -3,33 +3,37 @@
 import { generationOf, withGeneration } from "../../../config/sessionIds.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import type { QoS } from "../../../mqtt/Packet.ts"
+import { matches } from "../../../mqtt/Topic.ts"
 import type { RetainedReading } from "../../retain/RetainedTree.ts"
 import { Route } from "../../router/Route.ts"
 import { ownSubscription } from "../../router/Subscription.ts"
 import { CommitBatch } from "../CommitBatch.ts"
+import { confirmValues } from "../life/lastValues.ts"
 import { leaveLongQueueOnDisk } from "../outgoing/eviction.ts"
+import { only } from "../outgoing/LastValues.ts"
 import type { Outgoing } from "../outgoing/Outgoing.ts"
 import { Session, type SessionRegistry } from "../Session.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import type { BridgeRegister } from "./BridgeRegister.ts"
 import type { BridgeSpread } from "./BridgeSpread.ts"
+import { ConfirmedValues } from "./ConfirmedValues.ts"
 
 /** The packet identifiers for messages are divided into this many ranges. Identifiers above them are for SUBSCRIBE. */
 const ranges = 15
 const rangeSize = 4_095
-/** The session skips retained messages that belong to other connections. It skips at most this many at a time. */
-const passedAtOnce = 1_000
+export const lastMessageIdentifier = ranges * rangeSize
 
 export class BridgeSession extends Session {
   /** The number of the connection, from 0 on. */
   readonly index: number
+  readonly confirmed: ConfirmedValues
   private readonly spread: BridgeSpread
   private readonly register: BridgeRegister
   private readonly commitBatch = new CommitBatch()
   /** How many messages have come since `mark`. */
   private taken = 0
-  /** The retained messages that go to the remote broker again. Null: none do. */
-  private resent: ReadonlyArray<RetainedReading> | null = null
+  /** The retained messages that go to the remote broker again, by topic filter. */
+  private readonly resent = new Map<string, RetainedReading>()
 
   constructor(clientId: string, services: SessionServices, registry: SessionRegistry, register: BridgeRegister) {
     super(clientId, services, registry)
@@ -38,6 +42,7 @@ export class BridgeSession extends Session {
     this.index = clientId === first ? 0 : Number(clientId.slice(first.length + 1)) - 1
     this.spread = register.spreadOf(zone)
     this.register = register
+    this.confirmed = new ConfirmedValues(this, register)
   }
 
   override deliver(message: Message, route: Route): void {
@@ -51,8 +56,17 @@ export class BridgeSession extends Session {
     this.take(message, Route.of(this, ownSubscription(message.topic, { qos, retainAsPublished: true }), undefined))
   }
 
+  /** Sends a message to the remote broker alone, behind those that wait. */
+  send(message: Message): void {
+    const subscription = [...this.subscriptions?.values() ?? []].find(({ filter }) => matches(filter, message.topic))
+    if (subscription === undefined) return
+    this.services.router.marks.mark(message)
+    this.take(message, Route.of(this, subscription, undefined))
+  }
+
   private take(message: Message, route: Route): void {
     this.taken++
+    if (message.retain) this.confirmed.take(message)
     const isStored = message.qos > 0 && route.qos > 0 && this.durable !== null
     this.commitBatch.add(this, isStored)
     super.deliver(message, route)
@@ -91,59 +105,66 @@ export class BridgeSession extends Session {
     return this.pending + this.inbox.messageCount <= this.taken
   }
 
-  /**
-   * A remote broker without a session may have lost its retained messages too, so it gets them again. If this was
-   * interrupted by a restart or a move, it begins anew. A remote emqttd drops those whose marks it knows, so a value
-   * that was deleted there since its start stays deleted.
-   */
-  resendRetained(isSessionLost: boolean): void {
-    const { clientId, register, subscriptions } = this
-    if (subscriptions === null || !(isSessionLost || (this.resent === null && register.hasPendingRetained(clientId)))) {
-      return
-    }
-    // The messages that wait go to the remote broker anyway.
-    const { inflight, queue } = this.outgoing
-    const pending = [...inflight.inOrder(), ...queue.toArray()].map(({ message }) => message)
-    const waiting = new Map<string, number>()
-    for (const one of [...pending, ...this.inbox.waitingMessages]) {
-      if (one?.retain) waiting.set(one.topic, one.receivedAt)
-    }
-    const resent: Array<RetainedReading> = []
-    for (const subscription of subscriptions.values()) {
-      const cursor = this.retained(subscription.filter, waiting)
-      this.outgoing.replay(cursor, Route.of(this, subscription, undefined))
-      if (!cursor.done) resent.push(cursor)
-    }
-    this.resent = resent
-    if (resent.length > 0) register.setPendingRetained(clientId, true)
-  }
-
   protected override receive(): void {
     super.receive()
-    if (this.resent?.every(({ done }) => done) === true) {
-      this.resent = null
-      if (this.register.hasPendingRetained(this.clientId)) this.register.setPendingRetained(this.clientId, false)
-    }
     if (this.lazyOutgoing !== null) leaveLongQueueOnDisk(this.lazyOutgoing)
     this.spread.onTurn?.()
   }
 
-  /** `waiting` has the topics and the times of messages to leave out. */
-  override retained(topicFilter: string, waiting?: ReadonlyMap<string, number>): RetainedReading {
-    const cursor = super.retained(topicFilter)
-    return {
-      get done() {
-        return cursor.done
-      },
-      next: (maximumSteps) => {
-        for (let passed = 0; passed < passedAtOnce; passed++) {
-          const message = cursor.next(maximumSteps)
-          if (message === undefined) return undefined
-          if (waiting?.get(message.topic) === message.receivedAt) continue
-          if (this.spread.isFor(this.index, message.publisher)) return message
-        }
-        return undefined
-      }
+  // --- retained messages -------------------------------------------------------------------------------------------
+
+  /** Part of `StateSession`. */
+  get unconfirmedSince(): number {
+    return this.confirmed.since
+  }
+
+  /** The remote broker has read all that was sent before this time. */
+  confirm(before: number): void {
+    confirmValues(this, before)
+  }
+
+  /** True if all messages and last values have left, though some may not be acknowledged yet. */
+  get isDrained(): boolean {
+    const outgoing = this.lazyOutgoing
+    if (outgoing === null) return this.pending + this.inbox.messageCount === 0
+    const { exchanges, inflight, retained } = outgoing
+    return this.pending + this.inbox.messageCount === inflight.size && !exchanges.hasUnsent &&
+      retained?.isIdle !== false
+  }
+
+  override retained(topicFilter: string): RetainedReading {
+    return only(super.retained(topicFilter), ({ publisher }) => this.spread.isFor(this.index, publisher))
+  }
+
+  retainedOn(topic: string): Message | undefined {
+    const { retainer } = this.services
+    // A newer message may have passed this session already, and still wait in the mailbox of the retainer.
+    retainer.run()
+    return retainer.get(topic)
+  }
+
+  /** Yields the retained messages of this connection, and undefined for each step that finds none. */
+  *allRetained(): Iterable<Message | undefined> {
+    for (const { filter } of [...this.subscriptions?.values() ?? []]) {
+      for (const cursor = this.retained(filter); !cursor.done;) yield cursor.next(1)
     }
+  }
+
+  /** Sends the wanted retained messages as fast as the remote broker takes them. Call it when `isDrained`. */
+  resend(isWanted: (message: Message) => boolean): void {
+    const isCurrent = (message: Message) => message.topicName.isSystem || this.retainedOn(message.topic) === message
+    for (const subscription of this.subscriptions?.values() ?? []) {
+      const cursor = only(this.retained(subscription.filter), (message) => isWanted(message) && isCurrent(message))
+      if (cursor.done) continue
+      this.outgoing.replay(cursor, Route.of(this, subscription, undefined))
+      this.resent.set(subscription.topicFilter, cursor)
+    }
+    this.wake()
+  }
+
+  /** The next connection decides anew what to send. */
+  stopResending(): void {
+    for (const [topicFilter, { done }] of this.resent) if (!done) this.lazyOutgoing?.stopReplay(topicFilter)
+    this.resent.clear()
   }
 }

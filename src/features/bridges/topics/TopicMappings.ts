@@ -5,6 +5,7 @@ import type { Message } from "../../../mqtt/Message.ts"
 import type { QoS, SubscriptionRequest } from "../../../mqtt/Packet.ts"
 import type { PublishLimits } from "../../../mqtt/PublishDecoder.ts"
 import { levelsOf, matches, validateTopicName } from "../../../mqtt/Topic.ts"
+import { overlaps } from "../../../mqtt/topicRelations.ts"
 import type { BridgeTopic } from "../settings/bridges.ts"
 import { type RemoteLimits, remoteLimits, topicError } from "../settings/remoteLimits.ts"
 
@@ -124,6 +125,7 @@ export class TopicMappings {
   formerUses = 0
   private readonly out: Direction
   private readonly in: Direction
+  private twoWay: boolean | undefined
 
   constructor(topics: ReadonlyArray<BridgeTopic>, limits: RemoteLimits = remoteLimits(""), here?: PublishLimits) {
     const out = topics.filter(({ direction }) => direction !== "in")
@@ -171,6 +173,19 @@ export class TopicMappings {
       return mapped
     }
     return undefined
+  }
+
+  /** True if this local topic goes to a remote topic that comes back as the same one. */
+  isTwoWay(topic: string): boolean {
+    const there = this.out.map(topic)
+    return there !== undefined && this.in.map(there.topic)?.topic === topic
+  }
+
+  /** False if no local topic goes both ways. */
+  get hasTwoWay(): boolean {
+    return this.twoWay ??= this.out.mappings.some(({ filter }) =>
+      this.in.mappings.some(({ entry }) => overlaps(filter, entry.localPrefix + entry.filter))
+    )
   }
 
   /**

@@ -7,7 +7,7 @@ import { type Accepted, RemoteServers } from "../../../base/platform/RemoteServe
 import { bridgeSettings } from "../../../support/bridgedBrokers.ts"
 import { eventually } from "../../../support/eventually.ts"
 import { type InnerBroker, startInnerBroker } from "../../../support/innerBroker.ts"
-import { type PacketOf, TestClient } from "../../../support/TestClient.ts"
+import { cut, type PacketOf, TestClient } from "../../../support/TestClient.ts"
 import { BridgesService } from "../../../../src/features/bridges/BridgesService.ts"
 
 export interface Played {
@@ -19,7 +19,7 @@ export interface Played {
   readonly change?: Partial<Settings>
 }
 
-/** The test responds to no PINGREQ, and may be slow with other responses. */
+/** The test may be slow with its responses. */
 const patient = { connectTimeoutMillis: 600_000, answerTimeoutMillis: 600_000, keepAliveMillis: 1_100_000 }
 
 type Connack = Partial<Omit<IConnackPacket, "cmd">>
@@ -28,6 +28,8 @@ export class ScriptedRemote {
   /** The CONNECT of the last connection. */
   connect: PacketOf<"connect"> | undefined
   broker: InnerBroker
+  /** The bridge sends PINGREQ by a timer, so the test does not see it. Without a response, no value is confirmed. */
+  respondsToPings = false
   private readonly waiting: Array<Accepted>
   private readonly version: 4 | 5
 
@@ -84,11 +86,17 @@ export class ScriptedRemote {
     if (accepted === undefined) throw new Error("no connection")
     const link = await TestClient.over((events) => {
       void (async () => {
+        let unread: Buffer = Buffer.alloc(0)
         for (let at = 0; !accepted.closed || at < accepted.receivedBytes;) {
           await accepted.until(() => accepted.receivedBytes > at || accepted.closed)
           const bytes = accepted.bytes.subarray(at)
           at += bytes.length
-          events.data(bytes)
+          unread = Buffer.concat([unread, bytes])
+          for (let next = cut(unread); next !== undefined; next = cut(unread)) {
+            unread = next.rest
+            if (next.frame[0] !== 0xc0) events.data(next.frame)
+            else if (this.respondsToPings) accepted.write(Buffer.from([0xd0, 0]))
+          }
         }
         events.closed()
       })()
