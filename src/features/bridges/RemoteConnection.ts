@@ -27,7 +27,7 @@ import { decodeConnack, type ReceivedConnack } from "../../mqtt/decodeConnack.ts
 import { disconnectReasons } from "../../mqtt/decodeControl.ts"
 import { encodeDisconnect, pingreq } from "../../mqtt/encodeClient.ts"
 import type { Message } from "../../mqtt/Message.ts"
-import { PacketType } from "../../mqtt/Packet.ts"
+import { noMaximumPacketSize, PacketType } from "../../mqtt/Packet.ts"
 import { ProtocolError } from "../../mqtt/ProtocolError.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import { bridgeLimited } from "./alerts.ts"
@@ -45,6 +45,8 @@ export interface RemoteParts extends ConsumerParts, InputParts, WantedSubscripti
   readonly core: Parts<"arena" | "counters" | "log" | "memory" | "scheduler" | "wheel">
   readonly translation: BridgeTranslation
   readonly tally: BridgeTally
+  /** Undefined for the connection to a former session, which only fetches its queue. */
+  readonly index: number | undefined
   readonly connectTimeoutMillis: number
   readonly answerTimeoutMillis: number
   /** The number of connections before this one that have ended in silence. */
@@ -124,8 +126,8 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
 
   constructor(socket: TcpSocket, parts: RemoteParts, owner: RemoteOwner) {
     const { answerTimeoutMillis, core, login, remoteLimits, timeouts, zone } = parts
-    const { maximumPacketSize } = login
-    const progress = new LinkProgress(socket, { answerTimeoutMillis, timeouts, maximumPacketSize })
+    // A message that is too large is skipped, but a PINGRESP still waits behind it.
+    const progress = new LinkProgress(socket, { answerTimeoutMillis, timeouts, maximumPacketSize: noMaximumPacketSize })
     socket.limitUnsent?.(smallestSlice)
     const paced = remoteLimits.maxPublishRate === Infinity
       ? undefined
@@ -427,7 +429,7 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
     for (const packet of this.subscriptions.requests(connack)) this.outlet.appendBytes(packet)
     this.warnOf(this.subscriptions.unsupported(connack))
     const session = this.present
-    if (session instanceof BridgeSession) this.beginCatchUp(session, connack)
+    if (session instanceof BridgeSession && this.parts.index !== undefined) this.beginCatchUp(session, connack)
     // A message that may have ended earlier connections is sent only after this connection has proved to work.
     // Otherwise the message would be blamed for a network failure.
     if (this.parts.isCautious) this.ping()
