@@ -40,7 +40,7 @@ const take = async (remote: ScriptedRemote, link: TestClient, count: number) => 
   await (await remote.broker.connect(5)).publish("end", "", { qos: 1 })
   await link.acknowledge(await link.receive("publish", { topic: "end" }))
   await eventually("the queue is empty", () => remote.status?.connections[0]?.queuedMessages === 0)
-  const session = remote.broker.session(bridgeClientId("b", 0))
+  const session = remote.broker.session(bridgeClientId("b", 0, ""))
   await eventually("all is confirmed", () => session instanceof BridgeSession && !session.confirmed.isSessionLost)
   return payloads.sort()
 }

@@ -3,7 +3,7 @@
 // all nodes. It also has the notes about the queues of bridges and message rules. Owned by Sessions.
 // Invariant: an entry is the same on all nodes that see each other, and the latest change wins.
 import { getOrInsert } from "../../../base/std/collections.ts"
-import { bridgeClientId, bridgeZone, isBridgeZone } from "../../../config/sessionIds.ts"
+import { bridgeClientId, bridgeZone, isBridgeZone, isOfBridge } from "../../../config/sessionIds.ts"
 import type { RecordKind } from "../../../store/RecordKind.ts"
 import { type RecordJournal, ReplicatedRecords } from "../../../store/ReplicatedRecords.ts"
 import { BridgeSpread } from "./BridgeSpread.ts"
@@ -177,8 +177,10 @@ export class BridgeRegister extends ReplicatedRecords<string> {
   /** Forgets what is known of the remote broker's values, when a bridge is removed. */
   forgetValues(bridge: string): void {
     this.setCrossings(bridge, "")
-    const replaced = [...this.entries.keys()].filter((key) => key.startsWith(`replaced ${bridge} `))
-    for (const key of replaced) this.setQuietly(key, undefined)
+    for (const key of [...this.entries.keys()]) {
+      const isSync = key.startsWith("sync ") && isOfBridge(key.slice("sync ".length), bridge)
+      if (isSync || key.startsWith(`replaced ${bridge} `)) this.setQuietly(key, undefined)
+    }
   }
 
   // --- the name at the remote brokers ------------------------------------------------------------------------------

@@ -73,7 +73,7 @@ export class StateBrokers {
   get hasCaughtUp(): boolean {
     const isIdle = ({ broker: { sessions } }: DurableBroker) =>
       [...sessions.all()].every(({ client, inbox, pending }) => client === null || pending + inbox.messageCount === 0)
-    const { client } = this.near.broker.sessions.get(bridgeClientId("far", 0)) ?? {}
+    const { client } = this.near.broker.sessions.get(bridgeClientId("far", 0, "")) ?? {}
     const isOver = client instanceof RemoteConnection && client.translation.catchUp?.isOver === true
     return isOver && isIdle(this.near) && isIdle(this.far)
   }
@@ -88,7 +88,7 @@ export class StateBrokers {
 /** Waits until the bridge "far" knows that the far broker has read all values of `out/…` and `both/…`. */
 export const confirmed = (near: DurableBroker): Promise<void> =>
   eventually("all values are confirmed", () => {
-    const session = near.broker.sessions.get(bridgeClientId("far", 0))
+    const session = near.broker.sessions.get(bridgeClientId("far", 0, ""))
     if (!(session instanceof BridgeSession) || session.confirmed.isSessionLost) return false
     return [...session.allRetained()].every((one) => one === undefined || one.receivedAt < session.unconfirmedSince)
   })
