@@ -16,7 +16,7 @@ useOptimizingCompiler()
 describe("a bridge", { timeout: 300_000 + stored * 3 }, () => {
   it(`stores ${stored} messages in constant memory while its remote broker is away`, async () => {
     const far = await RestartedBroker.start("emqttd", "[connection]\nreceive_maximum = 1000")
-    far.link.cut()
+    far.link.refuse()
     const mappings = [{ filter: "load/#", direction: "out" }] as const
     const settings = bridgeSettings("emqttd", { name: "far", port: far.link.port, protocol: "5", mappings })
     const near = await RestartedBroker.start("emqttd", settings + memoryProbe)
