@@ -75,7 +75,7 @@ export class ConfirmedValues {
     return () => {
       const { isNewRemote } = this
       this.confirmedAt = now + 1
-      session.confirm(now)
+      session.confirm(this.hasChanged ? now : now + 1)
       if (this.isSessionLost) register.setPendingRetained(session.clientId, false)
       this.isUnsaved ||= isNewRemote
       // The clock may have been set back since the last time.

@@ -248,7 +248,9 @@ export class CatchUp implements Timed {
     this.timer = wheel.schedule(time, this)
   }
 
+  /** True if both brokers agree, and the remote one has confirmed each value of a topic that goes both ways. */
   get isOver(): boolean {
+    if (this.isUrgent || this.round !== undefined) return false
     return this.inwards === "done" && this.outwards === "done" && !this.resolves
   }
 
@@ -258,7 +260,7 @@ export class CatchUp implements Timed {
   }
 
   private get nextRoundAt(): number {
-    return this.roundEndedAt + (this.isOver && !this.isUrgent ? confirmMillis : pauseMillis)
+    return this.roundEndedAt + (this.isOver ? confirmMillis : pauseMillis)
   }
 
   /** Called in each turn of the connection. */
@@ -266,7 +268,7 @@ export class CatchUp implements Timed {
     if (this.displaced.size > 0) this.restoreDisplaced()
     if (this.timer?.active === true) return
     const { session } = this.link
-    if (this.isOver && !this.isUrgent && !session.confirmed.hasChanged) return
+    if (this.isOver && !session.confirmed.hasChanged) return
     const { now } = this.parts.core.scheduler
     this.advanceOutwards()
     // The response to the PINGREQ wakes the connection.
