@@ -1,5 +1,6 @@
 // Runs the bridges of a node.
 import { Effect, Layer } from "effect"
+import { BridgeSession } from "../../broker/session/bridges/BridgeSession.ts"
 import { addHooks } from "../../manage/feature/Extension.ts"
 import { observe } from "../../manage/feature/observe.ts"
 import { parts } from "../../manage/feature/parts.ts"
@@ -43,6 +44,9 @@ export const layer = Layer.effect(BridgesService)(Effect.gen(function* () {
   })
   yield* addHooks({
     apply: (settings) => bridges.apply(settings),
+    onStop: () => {
+      for (const session of node.sessions.ofBridgesAndRules()) if (session instanceof BridgeSession) session.onStop()
+    },
     beforeMetrics: Effect.suspend(() => bridges.readWaiting),
     samples: () => bridges.list().map(bridgeSample),
     metrics: () => bridgeFamilies(bridges.list())

@@ -38,6 +38,18 @@ describe.each(["5", "3.1.1"] as const)("MQTT %s", (protocol) => {
     expect(await atNear()).toEqual(["both/newer=2"])
   })
 
+  it("a restart repeats no confirmed value over a newer one", async () => {
+    const brokers = await StateBrokers.start({ protocol })
+    const { far, near } = brokers
+    await retain(near, "out/mode", "old")
+    await arrives(far, "out/mode", "old")
+    await confirmed(near)
+    await retain(far, "out/mode", "new")
+    await brokers.restart(near)
+    await brokers.caughtUp()
+    expect(valueOf(far, "out/mode")).toBe("new")
+  })
+
   it("a change during the outage is not undone by the old value of the far broker", async () => {
     const brokers = await StateBrokers.start({ protocol })
     const { far, near } = brokers

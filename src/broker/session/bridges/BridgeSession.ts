@@ -123,6 +123,13 @@ export class BridgeSession extends Session {
     confirmValues(this, before)
   }
 
+  /** The node stops while the bridge may be connected. After the start, it must not repeat the confirmed values. */
+  onStop(): void {
+    if (this.client === null) return
+    this.confirmed.save(this.services.scheduler.now)
+    this.save()
+  }
+
   /** True if all messages and last values have left, though some may not be acknowledged yet. */
   get isDrained(): boolean {
     const outgoing = this.lazyOutgoing
