@@ -1352,7 +1352,7 @@ export interface BrokerSettings {
   readonly router?: {
     /** Subscriptions of all sessions together, 0 to 1,000,000,000. 0 = as many as fit into half of the memory that node.memory_high_watermark allows, with 1 KiB each. A long filter counts as several. Above it: SUBACK 0x97 Quota exceeded (3.1.1: 0x80). Other owners have a reserve of 10% if one takes all (docs/reference/limits.md). */
     readonly max_subscriptions?: number | undefined
-    /** The client IDs that get a copy of a message for each Subscription Identifier of their matching subscriptions. A * stands for any text, so ["*"] is for all clients. Other clients get one packet with all identifiers. MQTT 5 allows both, but Node-RED and autopaho read only one identifier. The default matches the IDs that Node-RED generates. */
+    /** The client IDs that get a copy of a message for each Subscription Identifier of their matching subscriptions. A * stands for any text. Other clients get one packet with all identifiers. MQTT 5 allows both, but some libraries read only one identifier of a packet. */
     readonly copy_per_subscription?: ReadonlyArray<string> | undefined
     /** Topics whose subscribers are cached, 256 to 16,777,216 (rounded up to a power of two), about 300 bytes each. Other topics also work, but each message needs a new search. */
     readonly topic_cache?: number | undefined
