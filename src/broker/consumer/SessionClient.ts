@@ -76,6 +76,7 @@ export abstract class SessionClient extends Actor implements ClientConnection {
   private isGone = false
   /** The subscriptions that wait for their response. */
   private asked: ReadonlyArray<SubscriptionRequest> = []
+  private refused: ReadonlyArray<RefusedFilter> = []
 
   constructor(name: string, outlet: Outlet, parts: ConsumerParts) {
     super(name, parts.zone.services.scheduler)
@@ -133,12 +134,13 @@ export abstract class SessionClient extends Actor implements ClientConnection {
     switch (event._tag) {
       case "Attached":
         this.session = event.session
-        return this.align(event.session)
-      case "Unsubscribed":
-        if (this.session !== null) this.subscribe(this.session)
-        return
+        return this.subscribe(event.session)
       case "Subscribed":
-        return this.ready(this.refusedOf(event.reasonCodes))
+        this.refused = this.refusedOf(event.reasonCodes)
+        if (this.session !== null) this.unsubscribe(this.session)
+        return
+      case "Unsubscribed":
+        return this.ready(this.refused)
       case "Refused":
       case "Close":
         return this.lost(event.reason)
@@ -156,11 +158,10 @@ export abstract class SessionClient extends Actor implements ClientConnection {
     return this.parts.subscriptions.filter((one) => !sameOptions(one, subscriptions?.get(one.topicFilter)))
   }
 
-  /** Removes unwanted subscriptions first, and then adds the missing ones. */
-  private align(session: SessionHandle): void {
+  private unsubscribe(session: SessionHandle): void {
     const wanted = new Set(this.parts.subscriptions.map(({ topicFilter }) => topicFilter))
     const topicFilters = (this.present?.subscriptions?.topicFilters() ?? []).filter((one) => !wanted.has(one))
-    if (topicFilters.length === 0) return this.subscribe(session)
+    if (topicFilters.length === 0) return this.ready(this.refused)
     session.command({
       _tag: "Unsubscribe",
       connection: this,
@@ -168,9 +169,11 @@ export abstract class SessionClient extends Actor implements ClientConnection {
     })
   }
 
+  /** The unwanted subscriptions end afterwards, so that no message falls between an old filter and a new one. */
   private subscribe(session: SessionHandle): void {
     this.asked = this.missing
-    if (this.asked.length === 0) return this.ready([])
+    this.refused = []
+    if (this.asked.length === 0) return this.unsubscribe(session)
     this.ask(session, {
       _tag: "Subscribe",
       packetIdentifier: subscribeIdentifier,

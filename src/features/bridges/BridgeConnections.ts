@@ -3,6 +3,7 @@
 // messages of a publisher keep their order. So surplus connections end when their queues are empty, and new ones begin
 // after the earlier messages are sent.
 import { Effect } from "effect"
+import { isDeepStrictEqual } from "node:util"
 import { openSession } from "../../broker/consumer/SessionClient.ts"
 import { BridgeSession } from "../../broker/session/bridges/BridgeSession.ts"
 import type { BridgeSpread } from "../../broker/session/bridges/BridgeSpread.ts"
@@ -106,9 +107,21 @@ export class BridgeConnections {
     return this.parts.supervisor.terminateChild(this.ids.get(one) ?? "")
   }
 
-  /** Other settings have changed, so all connections are made anew. */
+  /**
+   * Other settings have changed, so all connections are made anew. With other topics, the sessions need `open` again,
+   * because they must take the messages of these topics even if the bridge cannot connect.
+   */
   renew(): void {
-    for (const [index, connection] of this.all.entries()) connection.change(this.parts.partsOf(index))
+    let hasOtherTopics = false
+    for (const [index, connection] of this.all.entries()) {
+      const parts = this.parts.partsOf(index)
+      hasOtherTopics ||= !isDeepStrictEqual(connection.parts.subscriptions, parts.subscriptions)
+      connection.change(parts)
+    }
+    if (!hasOtherTopics || this.placement !== "here") return
+    this.steer({ state: "idle", reason: "its topics have changed" })
+    this.placement = "elsewhere"
+    this.spread.onTurn = null
   }
 
   // --- how many connections ----------------------------------------------------------------------------------------

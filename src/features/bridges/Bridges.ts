@@ -188,7 +188,7 @@ export class Bridges {
     for (const one of settings.bridges) {
       const generation = kept.claim(bridgeZone(one.name), targetOf(one))
       const bridge = this.byName.get(one.name)
-      if (bridge?.history.generation === generation) this.change(bridge, one)
+      if (bridge?.history.generation === generation) yield* this.change(bridge, one)
       else yield* Effect.andThen(bridge === undefined ? Effect.void : this.remove(bridge), this.add(one, generation))
     }
     this.markForOtherNodes(settings)
@@ -242,8 +242,8 @@ export class Bridges {
   }
 
   private add(one: BridgeSettings, generation: string): Effect.Effect<void> {
-    return Effect.callback((resume) => {
-      const { placement, run, core: { log, scheduler, zoneDrops }, sessions, supervisor } = this.parts
+    return Effect.suspend(() => {
+      const { run, core: { log, scheduler, zoneDrops }, sessions, supervisor } = this.parts
       const { name } = one
       const tally = new BridgeTally(name, log, zoneDrops.of(bridgeZone(name)))
       const partsOf = (index: number) => this.partsOf(bridge, index)
@@ -269,20 +269,30 @@ export class Bridges {
       this.byName.set(name, bridge)
       this.removed.delete(name)
       connections.resize(one.connections)
-      if (!placement.runsHere(name) || !connections.open(() => resume(Effect.void))) resume(Effect.void)
+      return this.open(bridge)
     })
   }
 
-  private change(bridge: Bridge, next: BridgeSettings): void {
+  /** Finishes when the sessions of a bridge that runs here have their subscriptions. */
+  private open({ connections, settings: { name } }: Bridge): Effect.Effect<void> {
+    return Effect.callback((resume) => {
+      if (!this.parts.placement.runsHere(name) || !connections.open(() => resume(Effect.void))) resume(Effect.void)
+    })
+  }
+
+  private change(bridge: Bridge, next: BridgeSettings): Effect.Effect<void> {
     const { connections, settings } = bridge
     bridge.settings = next
-    if (!isDeepStrictEqual(comparable(settings), comparable(next))) {
+    const isChanged = !isDeepStrictEqual(comparable(settings), comparable(next))
+    if (isChanged) {
       bridge.loops = this.watchLoops(next.name)
       connections.renew()
       bridge.history.changed(settings)
-      this.place()
     }
     if (settings.connections !== next.connections) connections.resize(next.connections)
+    if (!isChanged) return Effect.void
+    this.place()
+    return this.open(bridge)
   }
 
   /**

@@ -57,6 +57,7 @@ const withFormer = (history: StoredHistory, added: StoredHistory["former"]): Sto
 export class BridgeHistory {
   readonly generation: string
   private readonly parts: HistoryParts
+  private readonly madeAt: number
   /** Undefined while another node runs the bridge. */
   private stored: StoredHistory | undefined
   /** The former topics that the connections have. */
@@ -75,6 +76,7 @@ export class BridgeHistory {
   constructor(parts: HistoryParts) {
     this.parts = parts
     this.generation = parts.generation
+    this.madeAt = parts.now()
   }
 
   get formerFilters(): ReadonlyArray<string> {
@@ -145,7 +147,7 @@ export class BridgeHistory {
     const { generation, now, register, settings } = this.parts
     const { connections, name, topics } = settings()
     const known = readHistory(register, name, generation) ??
-      { topics, usedWith: [], connections, former: [], sessions: [] }
+      { ...generation !== "" && { since: this.madeAt }, topics, usedWith: [], connections, former: [], sessions: [] }
     const replaced = { topics: known.topics, until: now(), usedWith: known.usedWith }
     const history = isDeepStrictEqual(known.topics, topics)
       ? known
@@ -164,6 +166,7 @@ export class BridgeHistory {
     this.stored = history
     this.former = history.former.map(({ topics, until, usedWith }) => ({
       mappings: mappingsOf(topics),
+      since: history.since ?? -Infinity,
       until,
       wasUsed: isAt(settings(), usedWith)
     }))
@@ -214,7 +217,7 @@ export class BridgeHistory {
         continue
       }
       const mappings = mappingsOf([])
-      mappings.former = [{ mappings: mappingsOf(remote.topics), until: 0, wasUsed: false }]
+      mappings.former = [{ mappings: mappingsOf(remote.topics), since: 0, until: 0, wasUsed: false }]
       const rivalry = !hasSameId ? "none" : isHere ? "certain" : "possible"
       return void (this.session = new FormerSession(remote, { ...partsOf(login), mappings }, rivalry))
     }

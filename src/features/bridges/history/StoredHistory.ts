@@ -27,6 +27,8 @@ const RemoteSession = Schema.Struct({
 export type RemoteSession = typeof RemoteSession.Type
 
 const StoredHistory = Schema.Struct({
+  /** When the generation began, by the broker's clock. Older messages have come from a kept queue. */
+  since: Schema.optionalKey(Schema.Finite),
   topics: Topics,
   /** The addresses, as they are shown, with which the bridge has been connected since it has these topics. */
   usedWith: Schema.Array(Schema.String),

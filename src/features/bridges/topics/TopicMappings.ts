@@ -110,6 +110,8 @@ const fitting = (topic: string): string | undefined => validateTopicName(topic) 
 /** Topics that the bridge had before. Messages that wait here or at the remote broker may still need them. */
 interface FormerTopics {
   readonly mappings: TopicMappings
+  /** No message up to this time was queued for them. */
+  readonly since: number
   /** When they were replaced, by the broker's clock. */
   readonly until: number
   /** True if the bridge has been connected with them, to the remote broker that it still has. */
@@ -152,10 +154,11 @@ export class TopicMappings {
     if (this.former.length === 0) return present
     const isUsable = present !== undefined && present.error === undefined
     let chosen: Mapped | undefined
-    for (const { mappings, until, wasUsed } of this.former) {
+    for (const { mappings, since, until, wasUsed } of this.former) {
       const mapped = mappings.toRemote(topic)
       if (mapped === undefined || mapped.error !== undefined) continue
-      if ((wasUsed && !retain && receivedAt <= until) || (!isUsable && chosen === undefined)) chosen = mapped
+      const wasItsTopic = wasUsed && !retain && since < receivedAt && receivedAt <= until
+      if (wasItsTopic || (!isUsable && chosen === undefined)) chosen = mapped
     }
     if (chosen === undefined || (isUsable && chosen.topic === present.topic)) return present
     this.formerUses++
