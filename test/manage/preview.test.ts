@@ -180,6 +180,21 @@ it("ends only the sessions that were counted, and none that has got more message
   expect((await ctl(a, "sessions delete second")).stdout).toContain("deletes 7 messages")
 })
 
+it("counts the queue of a shared group that loses its last member", async () => {
+  const [a] = await start("", "a")
+  for (const member of ["m1", "m2"]) await leave(a, member, "$share/g/t")
+  await publish(a, times(3, "t"))
+  const deletes = async (path: string) => (await call(a, "DELETE", `${path}dry_run=true`)).preview.deletes
+  const subscriptionOf = (id: string) => `subscriptions?client_id=${id}&topic_filter=$share/g/t&`
+  expect([await deletes("sessions/m1?"), await deletes(subscriptionOf("m1"))]).toEqual([0, 0])
+  expect(await deletes("sessions?prefix=m&")).toBe(3)
+  await call(a, "DELETE", "sessions/m1")
+  expect([await deletes("sessions/m2?"), await deletes(subscriptionOf("m2"))]).toEqual([3, 3])
+  expect((await ctl(a, "subscriptions delete m2 $share/g/t")).stdout)
+    .toContain("deletes 3 messages of shared groups that lose their last member")
+  expect(a.broker.services.groups.waiting).toBe(0)
+})
+
 it("counts the clients and the history of one tenant", async () => {
   const [a] = await start(`[streams.s]\nfilters = ["t"]\nper_tenant = true`, "a")
   for (const tenant of ["acme", "globex"]) {

@@ -11,6 +11,7 @@ import type { Cost, Preview } from "../preview/schemas.ts"
 import { deletionOf } from "../preview/asOf.ts"
 import { exceeds, previewOf } from "../preview/Preview.ts"
 import { previewed } from "../preview/previewChange.ts"
+import { LeavingMembers } from "../queues/LeavingMembers.ts"
 import { type Scope, scopeOf } from "../Scope.ts"
 import { changedNothing, commitChange, type Handlers, orNotFound } from "../server/Handlers.ts"
 import { type Parts, runInSlices } from "../server/NodeParts.ts"
@@ -54,7 +55,10 @@ export const handlers: Handlers<typeof SessionsApi, Needs> = (node) => ({
     const id = (yield* scopeOf(node, query)).idOf(clientId)
     const session = yield* findSession(node, id)
     const previewNow = () =>
-      previewOf(costsOfEnding({ sessions: 1, connected: Number(isConnected(session)), messages: session.pending }))
+      previewOf([
+        ...costsOfEnding({ sessions: 1, connected: Number(isConnected(session)), messages: session.pending }),
+        new LeavingMembers().add(session).cost
+      ])
     if (query.dry_run === "true") return yield* previewed(query, previewNow(), Effect.void)
     // No message can come between the count and the end.
     const { batch, preview } = yield* askSession<{ batch?: number; preview: Preview }>((respond) =>
@@ -109,12 +113,13 @@ const endMatching = Effect.fnUntraced(function* (node: Needs, { as_of, dry_run, 
   }
   const { isDryRun, mark: [asOf], preview } = yield* deletionOf(node, { as_of, dry_run }, [node.scheduler.refresh()])
   const scope = yield* scopeOf(node, filter)
-  const ended = yield* endEach(node, scope, matching(node, filter, asOf), isDryRun)
+  const { ended, members } = yield* endEach(node, scope, matching(node, filter, asOf), isDryRun)
   const fields = { ...filter, sessions: ended.sessions, messages: ended.messages }
   yield* isDryRun || ended.sessions === 0
     ? changedNothing
     : commitChange(node, "sessions ended by the administrator", fields)
-  return { dry_run: isDryRun, ...ended, preview: preview(...costsOfEnding(ended)) }
+  const costs = [...costsOfEnding(ended), members.cost, members.costWithOtherNodes]
+  return { dry_run: isDryRun, ...ended, preview: preview(...costs) }
 })
 
 /** The cost of one step (otp/inSlices.ts). */
@@ -130,9 +135,11 @@ const endEach = Effect.fnUntraced(
     // A leaving or outdated session holds messages for a client that has connected to another node.
     const isDue = (session: Session) => matches(session) && !session.isLeaving && session.inCluster?.isOutdated !== true
     const ended = { sessions: 0, connected: 0, messages: 0 }
+    const members = new LeavingMembers()
     const end = (session: Session): void => {
       // The client may have returned before the turn of its session.
       if (!isDue(session)) return
+      members.add(session)
       ended.sessions++
       ended.messages += session.pending
       if (isConnected(session)) ended.connected++
@@ -150,7 +157,7 @@ const endEach = Effect.fnUntraced(
       }
     })
     yield* steps.done
-    return ended
+    return { ended, members }
   }
 )
 

@@ -3,9 +3,10 @@ import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { ClientSubscription } from "../clients/api.ts"
 import { holder, mergedPages } from "../combining.ts"
-import { changeOfOne, declared, group } from "../endpoint.ts"
+import { declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { nodeField, pageFields, pageQuery, paging, tenantOfRow, tenantQuery } from "../pages.ts"
+import { aboutPreview, previewedChange, previewQuery } from "../preview/schemas.ts"
 
 export const ListedSubscription = Schema.Struct({
   ...nodeField,
@@ -97,11 +98,12 @@ export const SubscriptionsApi = group("subscriptions", {
     combining: holder
   })),
   HttpApiEndpoint.delete("remove", "/", {
-    query: { client_id: Schema.String, topic_filter: Schema.String, ...tenantQuery },
-    ...changeOfOne
+    ...previewedChange,
+    query: { client_id: Schema.String, topic_filter: Schema.String, ...tenantQuery, ...previewQuery }
   }).pipe(declared({
     summary: "Unsubscribe a client",
-    description: "Removes a subscription as if the client had sent UNSUBSCRIBE.",
+    description:
+      `Removes a subscription as if the client had sent UNSUBSCRIBE. The queue of a shared group ends with its last member. ${aboutPreview}`,
     forTenants: "Only the tenant's clients and topics.",
     combining: holder
   }))

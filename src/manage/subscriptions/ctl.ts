@@ -13,6 +13,7 @@ import {
 import { plain } from "../../base/terminal/render.ts"
 import { clientId, withheldText } from "../clients/ctl.ts"
 import { ask, askAndPrint, askForPage, inHelp, print } from "../ctl/subcommand.ts"
+import { costLines, previewAndChange, previewFlags, previewIn, withResponse } from "../preview/ctl.ts"
 
 const list = Command.make("list", {
   ...listFlags,
@@ -77,14 +78,22 @@ const add = Command.make("add", {
     Command.withExamples([{ command: "emqttd ctl subscriptions add meter-17 'commands/#' --qos 1" }])
   )
 
-const remove = Command.make("delete", subscription, (query) =>
-  Effect.gen(function* () {
-    yield* ask((api) => api.subscriptions.remove({ query }))
-    yield* print(
-      { deleted: query },
-      () => [`unsubscribed: ${plain(query.client_id)} from ${plain(query.topic_filter)}`]
-    )
-  })).pipe(Command.withDescription("Unsubscribe a client"))
+const remove = Command.make(
+  "delete",
+  { ...subscription, ...previewFlags },
+  ({ isConfirmed, isDryRun, ...deleted }) =>
+    Effect.gen(function* () {
+      const done = yield* previewAndChange({ isConfirmed, isDryRun }, ({ confirm, dry_run }) =>
+        ask((api) =>
+          previewIn(api.subscriptions.remove({ query: { ...deleted, confirm, dry_run }, ...withResponse }))
+        ))
+      if (done === undefined) return
+      yield* print(
+        { deleted, ...done },
+        () => [`unsubscribed: ${plain(deleted.client_id)} from ${plain(deleted.topic_filter)}`, ...costLines(done)]
+      )
+    })
+).pipe(Command.withDescription("Unsubscribe a client"))
 
 export const subscriptionsCommand = Command.make("subscriptions").pipe(
   Command.withDescription("List subscriptions, and subscribe and unsubscribe clients"),

@@ -7,7 +7,10 @@ import type { Session } from "../../broker/session/Session.ts"
 import { reasonName } from "../../mqtt/ReasonCode.ts"
 import { subscriptionRow } from "../clients/handlers.ts"
 import { NotFound, refuse, type Refused } from "../errors.ts"
+import { previewOf } from "../preview/Preview.ts"
+import { previewed } from "../preview/previewChange.ts"
 import { seesQueue } from "../queues/groupOwnership.ts"
+import { LeavingMembers } from "../queues/LeavingMembers.ts"
 import { requireUnreserved } from "../reservedTopics.ts"
 import { type Scope, scopeOf } from "../Scope.ts"
 import { type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
@@ -90,15 +93,16 @@ export const handlers: Handlers<typeof SubscriptionsApi, Needs> = (node) => ({
     if (session?.subscriptions?.get(topic_filter) === undefined) {
       return yield* new NotFound({ message: `client ${query.client_id} has no subscription ${query.topic_filter}` })
     }
-    const event = yield* askSession<ConnectionEvent>((respond) =>
+    const preview = previewOf([new LeavingMembers().add(session, [topic_filter]).cost])
+    const unsubscribe = askSession<ConnectionEvent>((respond) =>
       session.command({
         _tag: "Unsubscribe",
         connection: new AdministratorRequest(respond),
         packet: { _tag: "Unsubscribe", packetIdentifier: 0, topicFilters: [topic_filter], userProperties: [] }
       })
     )
-    yield* granted(event)
-    yield* logChange(node, "client unsubscribed by the administrator", { client_id, topic_filter })
+    const record = () => logChange(node, "client unsubscribed by the administrator", { client_id, topic_filter })
+    return yield* previewed(query, preview, unsubscribe.pipe(Effect.flatMap(granted), Effect.flatMap(record)))
   })
 })
 
