@@ -47,7 +47,8 @@ describe.each(["socket", "URL"])("ctl with a %s", (way) => {
         yield* Effect.promise(() => arrived)
         yield* TestClock.adjust(seconds * 1000 - 1)
         assert.isUndefined(asking.pollUnsafe())
-        yield* TestClock.adjust(1)
+        // The two bytes of a body get 2 ms for their upload.
+        yield* TestClock.adjust(3)
         const { code, reason } = yield* Fiber.join(asking)
         assert.strictEqual(code, 69)
         assert.include(reason, `within ${seconds} seconds. ${outcome}`)

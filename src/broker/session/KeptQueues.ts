@@ -60,6 +60,11 @@ export class KeptQueues {
     return this.register.note(zone, "generation") ?? ""
   }
 
+  /** True if this node has a bridge or message rule of that name. */
+  hasOwner(zone: string): boolean {
+    return this.claimed.has(zone)
+  }
+
   /** False for a generation that is in use, or that was resumed. */
   isKept(zone: string, generation: string): boolean {
     if (this.claimed.has(zone) && generation === this.generationIn(zone)) return false

@@ -50,7 +50,7 @@ const maxPartialBytes = 256 * 1024 * 1024
 /** Pieces of one kind sent in one turn of the cluster, so that other frames get between them. */
 const piecesPerTurn = 16
 
-/** It measures the delay of a link, including the queues at both ends. The refusal of an older node does that too. */
+/** It measures the delay of a link, including the queues at both ends. A refusal does that too. */
 const echo = requestKind<void, void>("link delay", { limitMillis: Infinity, isUrgent: true })
 /** A link is behind while an echo is older than this. A new echo is sent at most this often. */
 const echoMillis = 500

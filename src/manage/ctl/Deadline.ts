@@ -1,17 +1,19 @@
-// The deadline of one HTTP request of ctl, by `performance.now`. It moves while the transfer makes progress.
+// The deadline of one HTTP request of ctl, by the steady clock `now`. It moves while the transfer makes progress.
 import { deadlineAfter, millisAtMinimumRate } from "../../base/std/progress.ts"
 
 export class Deadline {
   private readonly silenceMillis: number
+  private readonly now: () => number
   private at: number
 
-  constructor(silenceMillis: number) {
+  constructor(silenceMillis: number, now: () => number) {
+    this.now = now
     this.silenceMillis = silenceMillis
-    this.at = performance.now() + silenceMillis
+    this.at = this.now() + silenceMillis
   }
 
   get leftMillis(): number {
-    return this.at - performance.now()
+    return this.at - this.now()
   }
 
   /** The progress of an upload cannot be watched, so it gets its time at the minimum rate. */
@@ -24,7 +26,7 @@ export class Deadline {
     if (response.body === null) return response
     const counting = new TransformStream<Uint8Array, Uint8Array>({
       transform: (chunk, stream) => {
-        this.at = deadlineAfter(chunk.length, this.at, performance.now(), this.silenceMillis)
+        this.at = deadlineAfter(chunk.length, this.at, this.now(), this.silenceMillis)
         stream.enqueue(chunk)
       }
     })

@@ -2,7 +2,7 @@
 // declares how, and the code that combines the nodes of a cluster does it. A node without workers counts as one worker.
 // The last worker passes a change on to the other nodes of the cluster.
 // Each worker is asked on its own socket, so ctl also works while the workers have no link to each other.
-import { Context, Data, Effect } from "effect"
+import { Clock, Context, Data, Effect } from "effect"
 import { atOnce } from "../../base/otp/inSlices.ts"
 import { permissionHint } from "../../base/platform/installation.ts"
 import { invariant } from "../../base/std/invariant.ts"
@@ -72,8 +72,8 @@ export const inTime = <A, E>(
 ) => {
   const outcome = isChange ? mayStillHappen : "This request changes nothing."
   const reason = `the node on ${socket} did not respond within ${clientSeconds} seconds. ${outcome}`
-  return Effect.suspend(() => {
-    const deadline = new Deadline(clientSeconds * 1_000)
+  return Clock.clockWith((clock) => {
+    const deadline = new Deadline(clientSeconds * 1_000, () => Number(clock.monotonicTimeNanosUnsafe() / 1_000_000n))
     const late: Effect.Effect<never, WorkersMissing> = Effect.suspend(() =>
       deadline.leftMillis > 0
         ? Effect.andThen(Effect.sleep(deadline.leftMillis), late)

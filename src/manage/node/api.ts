@@ -116,7 +116,7 @@ export const Foreseen = Schema.Struct({
   closes: Schema.Array(Schema.String),
   /** The number of clients that lose their connection. */
   disconnects: Schema.Int,
-  /** This node's part of the preview. A node of an earlier version has none. */
+  /** This node's part of the preview. Missing if the node cannot count the costs. */
   costs: Schema.optional(Schema.Array(Cost)),
   need_restart: Reloaded.fields.need_restart
 })

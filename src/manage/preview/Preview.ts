@@ -94,7 +94,7 @@ interface NodeCosts {
   readonly faults: ReadonlyArray<string>
 }
 
-/** For a change of settings. A node that has no costs has not responded, or is of an earlier version. */
+/** For a change of settings. A node that has no costs has not responded, or cannot count them. */
 export const previewOfNodes = (nodes: ReadonlyArray<NodeCosts>): Preview =>
   previewOf(nodes.flatMap(({ costs = [] }) => costs), {
     missing: nodes.flatMap(({ costs, faults: [reason = cannotCount], node }) => costs ? [] : [{ node, reason }])

@@ -49,7 +49,7 @@ export const Preview = Schema.Struct({
 }).annotate({ identifier: "Preview" })
 export type Preview = typeof Preview.Type
 
-/** A node of an earlier version responds without it. */
+/** A node that cannot count the costs responds without it. */
 export const preview = Schema.optional(Preview)
 
 export const DryRun = Schema.Struct({ dry_run: Schema.Literal(true), preview: Preview })

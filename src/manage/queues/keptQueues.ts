@@ -2,7 +2,6 @@
 import { Effect } from "effect"
 import { sumOf } from "../../base/std/collections.ts"
 import { queuedBytesOf } from "../../broker/consumer/WaitingMessages.ts"
-import { madeBridgeName } from "../../broker/session/bridges/MadeBridge.ts"
 import { queueNameOf } from "../../broker/session/KeptQueues.ts"
 import { endInStore } from "../../broker/session/life/end.ts"
 import { generationOf, isBridgeZone } from "../../config/sessionIds.ts"
@@ -16,18 +15,12 @@ import type { Parts } from "../server/NodeParts.ts"
 import { askSession } from "../sessions/handlers.ts"
 import type { KeptQueue } from "./api.ts"
 
-type Reading = Parts<"currentSettings" | "sessions">
-type Changing = Reading & Parts<"auditLog" | "catchUp" | "clusteredNode" | "journal" | "log">
+type Reading = Parts<"sessions">
+type Changing = Reading & Parts<"auditLog" | "catchUp" | "clusteredNode" | "currentSettings" | "journal" | "log">
 
 const partsOf = (name: string) => {
   const [kind = "", owner = ""] = name.split(":")
   return { zone: `${kind}:${owner}`, owner, generation: generationOf(name) }
-}
-
-const hasOwner = ({ currentSettings: { bridges, message_rules }, sessions }: Reading, name: string): boolean => {
-  const { owner, zone } = partsOf(name)
-  if (!isBridgeZone(zone)) return message_rules.some((one) => one.name === owner)
-  return bridges.some((one) => one.name === owner) || sessions.bridges.made.map(madeBridgeName).includes(owner)
 }
 
 export const listKept = (node: Reading): ReadonlyArray<KeptQueue> =>
@@ -40,7 +33,7 @@ export const listKept = (node: Reading): ReadonlyArray<KeptQueue> =>
       target: node.sessions.kept.formerTarget(zone, generation),
       messages: sumOf(sessions, ({ pending }) => pending),
       bytes: sumOf(sessions, queuedBytesOf),
-      can_resume: hasOwner(node, name)
+      can_resume: node.sessions.kept.hasOwner(zone)
     }
   })
 
@@ -50,7 +43,7 @@ export const resumeKept = Effect.fnUntraced(function* (node: Changing, name: str
   if (!node.sessions.kept.isKept(zone, generation)) {
     return yield* new NotFound({ message: `there is no kept queue ${name}` })
   }
-  if (!hasOwner(node, name) || generation === node.sessions.kept.generationIn(zone)) {
+  if (!node.sessions.kept.hasOwner(zone) || generation === node.sessions.kept.generationIn(zone)) {
     return yield* refuse(`no ${isBridgeZone(zone) ? "bridge" : "message rule"} ${owner} runs. Add it first.`)
   }
   node.sessions.kept.resume(zone, generation)

@@ -3,7 +3,7 @@
 // subscription that has only lost some topics is none, because operators keep a topic from "#" in this way.
 import type { Work } from "../../base/otp/inSlices.ts"
 import { counted, truncated } from "../../base/std/text.ts"
-import { countWithheld } from "../../broker/session/access/foreseeWithheld.ts"
+import { countWithheld } from "../../broker/session/access/countWithheld.ts"
 import type { ReadAuthorizer } from "../../broker/session/access/ReadAuthorizer.ts"
 import { subscriptionWithheld as kind } from "../../broker/session/alerts.ts"
 import type { Session } from "../../broker/session/Session.ts"

@@ -72,7 +72,7 @@ describe("ctl --url", () => {
         ask(url, HttpClientRequest.bodyText(HttpClientRequest.post(url), large))
       ])
       assert.deepStrictEqual([down.length, up], [large.length, "90000"])
-      relay.cut()
+      relay.stall()
       assert.strictEqual(await ask(url, HttpClientRequest.get(url)), "WorkersMissing")
     }))
 })

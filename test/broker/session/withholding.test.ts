@@ -4,15 +4,13 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { afterAll, afterEach, describe, expect, it } from "vitest"
-import { Authorization } from "../../../src/access/rules/Authorization.ts"
 import { defaultSettings } from "../../../src/app/settings/catalog.ts"
 import { atOnce } from "../../../src/base/otp/inSlices.ts"
-import { foreseeWithheld } from "../../../src/broker/session/access/foreseeWithheld.ts"
+import { countWithheld } from "../../../src/broker/session/access/countWithheld.ts"
 import { messageMissed } from "../../../src/broker/session/alerts.ts"
 import type { Settings } from "../../../src/config/Settings.ts"
 import { findWithheld } from "../../../src/manage/sessions/findWithheld.ts"
 import { TestServer } from "../../access/http/TestServer.ts"
-import { rulesOf } from "../../access/rules/asking.ts"
 import { publishMany } from "../../product/state/publishMany.ts"
 import { adminCall } from "../../support/adminCall.ts"
 import { DurableBroker } from "../../support/durableBroker.ts"
@@ -362,19 +360,17 @@ describe("a denied subscription", () => {
     expect([...session().outgoing.acl!.rights.denials.keys()]).toEqual(["t/2999"])
   })
 
-  it("can be foreseen for other rules", async () => {
+  it("has its waiting messages counted while its client is away, until the denial ends", async () => {
     await start()
     await subscribeAndLeave(["#", "a", "b"])
     await publish("a", ["1", "2"])
     await publish("b", ["3"])
-    const options = { noMatch: "allow", denyCovers: true } as const
-    const authorization = new Authorization([rulesOf("acl_config", denying("a"))], options)
-    expect(foreseeWithheld(session(), { authorization })).toMatchObject({
-      subscriptions: [{ topicFilter: "#", isPartial: true }, { topicFilter: "a", isPartial: false }],
-      messages: 2,
-      unread: 0
-    })
-    await expectAll(await node.durable(5, "s"), ["1", "2", "3"])
+    await setRules(denying("a"))
+    await publish("b", ["4"])
+    expect(countWithheld(session())).toBe(2)
+    await setRules(denying("other"))
+    expect(countWithheld(session())).toBe(0)
+    await expectAll(await node.durable(5, "s"), ["1", "2", "3", "4"])
   })
 })
 

@@ -20,7 +20,7 @@ import { fiberHistory, othersRun, takeOne } from "./histories.ts"
 
 fiberHistory("BackendPool keeps its limits, and never uses a connection that has failed", function* (random) {
   const [poolSize, maxWaiting] = [1 + random.below(3), random.below(4)]
-  const [open, working, callers, lines] = [new Set(), new Set(), [], []]
+  const [open, working, repeats, callers, lines] = [new Set(), new Set(), new Set(), [], []]
   let [now, isReachable, wrongUses, maxAttempts] = [0, true, 0, 0]
   const log = { warning: () => lines.push("away"), info: () => lines.push("back") }
   const connect = () => {
@@ -45,12 +45,14 @@ fiberHistory("BackendPool keeps its limits, and never uses a connection that has
         connection.isUsable = false
         maxAttempts = Math.max(maxAttempts, ++attempts)
         const respond = (kind) => {
-          working.delete(respond)
+          end()
           connection.isUsable = kind !== "away"
           resume(kind === "rows" ? Effect.void : Effect.fail(backendFailure(kind, kind)))
         }
+        const end = () => [working, repeats].forEach((all) => all.delete(respond))
         working.add(respond)
-        return Effect.sync(() => working.delete(respond))
+        if (attempts > 1) repeats.add(respond)
+        return Effect.sync(end)
       })
     )
   const pending = () => callers.filter((fiber) => fiber.pollUnsafe() === undefined).length
@@ -66,7 +68,7 @@ fiberHistory("BackendPool keeps its limits, and never uses a connection that has
         yield* TestClock.adjust(40)
       }
       yield* othersRun
-      rule(open.size <= poolSize, "pool_size holds")
+      rule(repeats.size <= poolSize && open.size <= poolSize + repeats.size, "only a repeat exceeds pool_size")
       rule(pending() <= poolSize + maxWaiting, "max_waiting holds")
       same(wrongUses, 0, "the number of requests on a failed or busy connection")
       rule(maxAttempts <= 2, "a request is repeated only once")

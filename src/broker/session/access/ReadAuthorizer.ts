@@ -99,9 +99,10 @@ export class ReadAuthorizer {
     session: ReadingSession,
     rights: Rights,
     former: ReadAuthorizer | null,
-    { at = session.services.scheduler.now, inForce = session.services.rules, isOutdated = false } = {}
+    { at = session.services.scheduler.now, isOutdated = false } = {}
   ) {
     const { hasOnlyNames, subject } = rights.client
+    const inForce = session.services.rules
     this.session = session
     this.rights = rights
     this.madeAt = at
