@@ -1,5 +1,6 @@
 // The copies for overlapping subscriptions have one message id. No move or merge may take them for duplicates.
 import { assert, it, onTestFinished } from "vitest"
+import { sessionRowOf } from "../../src/broker/session/life/restore.ts"
 import { takeSubscriptions } from "../../src/broker/session/subscriptions/subscriptionRequests.ts"
 import { eventually } from "../support/eventually.ts"
 import { TestClient } from "../support/TestClient.ts"
@@ -70,7 +71,8 @@ it("copies wait on disk behind a long queue, also if another copy has QoS 0", as
   await until("the sender waits for room", () => [...arrivals.moves.all][0]?.room === "queued")
   await new Promise<void>((done) => {
     const row = { topicFilter: "#", qos: 0, noLocal: false, retainAsPublished: false, retainHandling: 2 } as const
-    takeSubscriptions(b.broker.sessions.get(clientId), [{ ...row, subscriptionIdentifier: 3 }], done)
+    const session = b.broker.sessions.get(clientId)
+    takeSubscriptions(session, sessionRowOf(session), [{ ...row, subscriptionIdentifier: 3 }], done)
   })
   await publish(await b.connect(5), 20, 25)
   release()

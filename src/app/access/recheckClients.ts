@@ -204,7 +204,9 @@ const recheckOtherSessions = Effect.fnUntraced(function* ({ sessions }: CheckedB
   for (const session of sessions.all()) {
     if (left-- === 0) break
     if (left % atATime === 0) yield* Effect.sleep(0)
-    if ((session.connected && session.isOfClient) || session.subscriptions === null) continue
+    // An authorizer withholds everything until it has the new rules, also from a session without subscriptions.
+    const needsCheck = session.subscriptions !== null || (session.lazyOutgoing?.acl ?? null) !== null
+    if ((session.connected && session.isOfClient) || !needsCheck) continue
     session.command({ _tag: "Step", run: () => applyChangedRules(session, "the rules have changed") })
   }
 })

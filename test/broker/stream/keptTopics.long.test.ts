@@ -82,7 +82,7 @@ describe("the topics of streams", () => {
     await ask(node, "streams/s/messages", "DELETE")
     assert.deepStrictEqual(previews(await tree(node, "parent=t")), { "t/both": "1" })
     const { parts } = node.broker.services.streams
-    vi.spyOn(parts, "steadyNow").mockReturnValue(parts.steadyNow() + 3_601_000)
+    vi.spyOn(parts.downtimes, "now").mockReturnValue(parts.steadyNow() + 3_601_000)
     assert.notProperty(previews(await tree(node, "")), "t")
   })
 

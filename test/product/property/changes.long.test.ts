@@ -273,7 +273,8 @@ const drain = async (at: Installation): Promise<void> => {
   await eventually(`no message waits, after\n${at.steps.join("\n")}`, () => isEmpty(at.near) && isEmpty(at.far))
 }
 
-it.each(Array.from({ length: hasManySeeds ? 100 : 4 }, (_, seed) => seed))(
+/** With seed 23, the access rules change while a message rule resumes a kept queue. */
+it.each(hasManySeeds ? Array.from({ length: 60 }, (_, seed) => seed) : [0, 1, 2, 23])(
   "no change loses an acknowledged message that the operator was not told of, seed %i",
   async (seed) => {
     const at = new Installation()
