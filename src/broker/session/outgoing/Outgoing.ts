@@ -220,14 +220,17 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
         this.retained?.sent(message)
         return this.exchanges.begin(message, route, route.retainAsPublished && message.retain, record)
       }
-    } else if (this.isLineEmpty || !orderOf(this).hasQos0Ahead) {
+    } else {
       const { outlet } = connection
-      if (outlet.congested && !(outlet.dropsQos0 && outlet.hasRoomBehind(this.replayed))) {
+      const order = this.isLineEmpty ? undefined : orderOf(this)
+      if (order?.hasQos0Ahead === true) {
+        // The message waits behind the earlier ones with QoS 0.
+      } else if (outlet.congested && !(outlet.dropsQos0 && outlet.hasRoomBehind(this.replayed))) {
         if (outlet.dropsQos0) {
           this.noteDrop(message, route)
           return this.drops.congested(message, route)
         }
-      } else if (!this.isLineEmpty && orderOf(this).awaits(message.topic)) followsTopic = true
+      } else if (order?.awaits(message.topic) === true) followsTopic = true
       else if (!this.postpones(message)) {
         this.retained?.sent(message)
         return this.writer.writeQos0(connection, message, route, route.retainAsPublished && message.retain)

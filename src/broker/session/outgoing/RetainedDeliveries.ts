@@ -36,6 +36,8 @@ export interface Replay {
   postponed?: Pick<Message, "payloadLength" | "receivedAt" | "sequence" | "topic"> | undefined
   /** The topics that need not be sent any more. */
   passed?: Set<string>
+  /** The topics that were sent. They join `passed` only when a live message comes, which is rare. */
+  drawn?: Array<string>
   hasSentQos0?: boolean
   /** True if a connection has broken after it got messages with QoS 0. */
   isCut?: boolean
@@ -86,7 +88,8 @@ export class RetainedDeliveries {
   }
 
   private remove(topicFilter: string): void {
-    this.remembered -= this.byFilter.get(topicFilter)?.passed?.size ?? 0
+    const replay = this.byFilter.get(topicFilter)
+    this.remembered -= (replay?.passed?.size ?? 0) + (replay?.drawn?.length ?? 0)
     this.byFilter.delete(topicFilter)
   }
 
@@ -102,7 +105,9 @@ export class RetainedDeliveries {
   /** Returns the retained message that has to be sent before this live one. A live one with RETAIN replaces it. */
   before({ retain, topic }: Message, route: Route): Message | undefined {
     const replay = this.remembered < rememberedTopics ? this.byFilter.get(route.topicFilter) : undefined
-    if (replay?.find === undefined || replay.passed?.has(topic) === true) return undefined
+    if (replay?.find === undefined) return undefined
+    this.passDrawn(replay)
+    if (replay.passed?.has(topic) === true) return undefined
     if (!retain) return replay.find(topic)
     // The cursor would return this message again, perhaps after later ones.
     if (replay.cursor === null && replay.find(topic) === undefined) this.pass(replay, topic)
@@ -112,7 +117,9 @@ export class RetainedDeliveries {
   /** Takes a result of `before`. Returns false if the message has to wait. */
   sendEarly(message: Message, { topicFilter }: Route, parts: DrawingParts): boolean {
     const replay = this.byFilter.get(topicFilter)
-    return replay !== undefined && parts.mayDraw(replay.route) && this.send(replay, message, parts)
+    if (replay === undefined || !parts.mayDraw(replay.route) || !this.send(replay, message, parts)) return false
+    this.passDrawn(replay)
+    return true
   }
 
   sent(message: Message): void {
@@ -160,17 +167,27 @@ export class RetainedDeliveries {
     const { route } = replay
     const isOwn = route.noLocal && message.publisher === this.clientId // [MQTT5-3.8.3-3]
     if (!isOwn && parts.postpones(message, route)) return false
-    if (replay.find !== undefined && this.remembered < rememberedTopics) this.pass(replay, message.topic)
+    if (replay.find !== undefined && this.remembered < rememberedTopics) {
+      this.remembered++
+      ;(replay.drawn ??= []).push(message.topic)
+    }
     if (isOwn) return true
     replay.hasSentQos0 ||= message.qos === 0 || route.qos === 0
     parts.send(message, route)
     return true
   }
 
+  private passDrawn(replay: Replay): void {
+    for (const topic of replay.drawn?.splice(0) ?? []) {
+      this.remembered--
+      this.pass(replay, topic)
+    }
+  }
+
   private pass(replay: Replay, topic: string): void {
     replay.passed ??= new Set()
+    if (!replay.passed.has(topic)) this.remembered++
     replay.passed.add(topic)
-    this.remembered++
   }
 
   private takePostponed(replay: Replay): Message | undefined {
