@@ -138,7 +138,7 @@ describe("workers", () => {
     const again = await node.spread((id) => node.connect(id, { username: "bob", password: Buffer.from("open") }))
     expect(await node.ctlInProcess("users", "delete", "bob", "--kick")).toMatchObject({
       code: 0,
-      stdout: "deleted: bob\n"
+      stdout: `deleted: bob\ndisconnects ${again.length} clients that may not connect any more\n`
     })
     for (const client of again) await client.receive("disconnect", { reasonCode: 0x98 })
     expect(await node.ctlInProcess("users", "delete", "bob", "--kick")).toMatchObject({ code: 1 })

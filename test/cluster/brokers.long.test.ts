@@ -115,9 +115,8 @@ describe("messages between nodes", () => {
     if (a === undefined || b === undefined || c === undefined) return
     const subscriber = await b.connect(5, { clientId: "s" })
     await subscriber.subscribe("t/+", 2, { rap: true, identifier: 7 })
-    await subscriber.subscribe("t/1", 1)
     const other = await c.connect(4, { clientId: "o" })
-    await other.subscribe("t/#", 1)
+    for (const filter of ["t/#", "t/1"]) await other.subscribe(filter, 1)
     await cluster.settled()
     const publisher = await a.connect(5, { clientId: "p" })
     for (const qos of [0, 1, 2] as const) {

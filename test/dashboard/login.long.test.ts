@@ -64,6 +64,7 @@ it("an operator logs in with a password, and stays logged in through a restart",
   await ui.press("Delete", ui.region("Dashboard accounts"))
   await ui.page.getByRole("dialog").getByLabel("Also delete the API keys that it has made (1): script").check()
   await ui.press("Delete", ui.page.getByRole("dialog"))
+  await ui.press("Delete anyway", ui.page.getByRole("dialog"))
   await ui.sees("Use an API key")
   await ui.fill(ui.page, { Name: "wall", Password: "on the wall" }, "Log in")
   await ui.sees("There is no key", ui.region("API keys"))

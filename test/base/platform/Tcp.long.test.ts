@@ -27,6 +27,7 @@ import { tcpNode } from "../../../src/base/platform/TcpNode.ts"
 import { makeTls } from "../../../src/base/platform/Tls.ts"
 import { onlyIf } from "../../support/applicable.ts"
 import { certificates, opensslMissing } from "../../support/certificates.ts"
+import { eventually } from "../../support/eventually.ts"
 import { Happenings, RawClient } from "./RawClient.ts"
 
 const onBun = runtimeName.startsWith("bun")
@@ -392,9 +393,8 @@ for (const { connect: open, name, options, tcp: implementation } of subjects) {
       connected(async (server, client, accepted, listener) => {
         await Effect.runPromise(listener.stop)
         await Effect.runPromise(listener.stop)
-        const late = await open(listener)
-        assert.isFalse(late.connected)
-        assert.match(late.error ?? "", /refused|ENOENT/i)
+        // A process that another test is starting holds a copy of the socket for a moment.
+        await eventually("it refuses", async () => /refused|ENOENT/i.test((await open(listener)).error ?? ""))
         client.socket.write("still here")
         await server.until(() => accepted.bytes === 10)
         accepted.socket.write(accepted.all, 0, 10)
