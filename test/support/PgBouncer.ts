@@ -1,4 +1,4 @@
-// Runs PgBouncer in transaction mode in front of a PostgresServer. It listens on a socket in a temporary folder.
+// Runs PgBouncer in front of a PostgresServer. It listens on a socket in a temporary folder.
 import { type ChildProcess, spawn } from "node:child_process"
 import * as fs from "node:fs"
 import * as os from "node:os"
@@ -20,7 +20,7 @@ export class PgBouncer {
   }
 
   /** `url` is the address of a PostgresDatabase. */
-  static async start(url: string, poolSize = 4): Promise<PgBouncer> {
+  static async start(url: string, poolSize = 4, mode: "transaction" | "statement" = "transaction"): Promise<PgBouncer> {
     const directory = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-pgbouncer-"))
     const serverFolder = new URL(url).searchParams.get("host") ?? ""
     const settings = path.join(directory, "pgbouncer.ini")
@@ -35,7 +35,7 @@ listen_port = 5432
 unix_socket_dir = ${directory}
 auth_type = trust
 auth_file = ${directory}/users
-pool_mode = transaction
+pool_mode = ${mode}
 default_pool_size = ${poolSize}
 `
     )

@@ -2,25 +2,28 @@
 // reports, the connection is still usable. All other failures are "away".
 import type { ErrorFields } from "@effect/sql-pg/PgProtocol"
 import * as PgTypes from "@effect/sql-pg/PgTypes"
-import { Effect, Exit, Scope } from "effect"
+import { Effect, type Scope } from "effect"
 import type { SqlError } from "effect/sql/SqlError"
-import { connectPostgres } from "../../base/platform/outbound/connectPostgres.ts"
-import type { Server } from "../../base/platform/outbound/Database.ts"
+import { findPostgres, WrongRole } from "../../base/platform/outbound/findPostgres.ts"
 import { messageWithCauses } from "../../base/std/errors.ts"
 import { type BackendFailure, backendFailure, type ServerError } from "./Backend.ts"
 import type { SqlConnection } from "./makeSqlBackend.ts"
 import { type ReachSettings, readDatabase } from "./transport.ts"
 
-/**
- * postgres://user@host:5432/database, or ?host=/run/postgresql for a socket file. `maxMessageSize` is the highest number
- * of bytes in one row or error.
- */
+export interface PostgresUse {
+  /** The highest number of bytes in one row or error. */
+  readonly maxMessageSize?: number
+  /** True if a read-only server will not do, whatever the URL says. */
+  readonly writes?: boolean
+}
+
+/** postgres://user@host:5432/database, or ?host=/run/postgresql for a socket file. */
 export const openPostgres = Effect.fnUntraced(function* (
   name: string,
   settings: ReachSettings,
-  maxMessageSize = 16 * 1024 * 1024
+  use: PostgresUse = {}
 ): Effect.fn.Return<SqlConnection, BackendFailure, Scope.Scope> {
-  const connection = yield* connectFirst(name, settings, maxMessageSize)
+  const connection = yield* connect(name, settings, use)
   /** The server cannot infer the parameter types of these queries, as in concat($1, $2). */
   const asText = new Set<string>()
   const ask = (sql: string, parameters: ReadonlyArray<string | null>, isKept: boolean) =>
@@ -42,7 +45,9 @@ export const openPostgres = Effect.fnUntraced(function* (
           )
         }),
         Effect.map(({ rows }) => rows.slice(0, most)),
-        Effect.tapError((error) => Effect.sync(() => isOpen &&= kindOf(error) !== "away")),
+        Effect.tapError((error) =>
+          Effect.sync(() => isOpen &&= kindOf(error) !== "away" && stateOf(error) !== readOnly)
+        ),
         Effect.mapError((error) => ({
           ...backendFailure(kindOf(error), `${name}: ${messageOf(error)}`),
           isBadValue: badValue.has(stateOf(error) ?? ""),
@@ -52,22 +57,23 @@ export const openPostgres = Effect.fnUntraced(function* (
   }
 })
 
-/** Tries the servers of the URL in their order. Each gets its part of the time. */
-const connectFirst = Effect.fnUntraced(function* (name: string, settings: ReachSettings, maxMessageSize: number) {
+const connect = Effect.fnUntraced(function* (
+  name: string,
+  settings: ReachSettings,
+  { maxMessageSize = 16 * 1024 * 1024, writes = false }: PostgresUse
+) {
   const ofUrl = yield* readDatabase("postgres", name, settings)
   const database = { ...ofUrl, password: settings.password || ofUrl.password }
-  const options = { timeoutMillis: settings.timeoutMillis / database.servers.length, maxMessageSize }
-  const away = (error: SqlError) => backendFailure("away", `${name}: ${messageOf(error)}`)
-  const connect = Effect.fnUntraced(function* (server: Server) {
-    const scope = yield* Scope.fork(yield* Effect.scope)
-    const connection = yield* Effect.mapError(Scope.provide(connectPostgres(database, server, options), scope), away)
-    if (!database.needsPrimary) return connection
-    const { rows } = yield* Effect.mapError(connection.query("SELECT 1 WHERE pg_is_in_recovery()", [], false), away)
-    if (rows.length === 0) return connection
-    yield* Scope.close(scope, Exit.void)
-    return yield* Effect.fail(backendFailure("away", `${name}: the server is a read-only standby`))
-  })
-  return yield* Effect.firstSuccessOf(database.servers.map(connect))
+  const { role, servers } = database
+  const options = { timeoutMillis: settings.timeoutMillis, maxMessageSize }
+  const { connection } = yield* Effect.mapError(
+    findPostgres(database, writes && servers.length > 1 ? "read-write" : role, options),
+    (failures) => {
+      const reasons = failures.map((one) => one instanceof WrongRole ? one.message : messageOf(one))
+      return backendFailure("away", `${name}: ${reasons.join("; ")}`)
+    }
+  )
+  return connection
 })
 
 const reportOf = (error: SqlError): { readonly reported?: ServerError } => {
@@ -94,6 +100,9 @@ const stateOf = ({ reason: { cause } }: SqlError): string | undefined =>
   cause instanceof Error && "severity" in cause && "code" in cause && typeof cause.code === "string"
     ? cause.code
     : undefined
+
+/** read_only_sql_transaction: a new connection may find another host. */
+const readOnly = "25006"
 
 /** indeterminate_datatype, ambiguous_function, datatype_mismatch */
 const needsType: ReadonlySet<string> = new Set(["42P18", "42725", "42804"])

@@ -5,7 +5,7 @@
 import { Result } from "effect"
 import * as path from "node:path"
 import type { Dialling } from "../../base/platform/outbound/addressGuard.ts"
-import type { Database, DatabaseTls, TlsFile, TlsFiles } from "../../base/platform/outbound/Database.ts"
+import type { Database, DatabaseTls, ServerRole, TlsFile, TlsFiles } from "../../base/platform/outbound/Database.ts"
 import { pathError } from "../guard/filesFolder.ts"
 import { schemaOf } from "../storeUrl.ts"
 import { readParameters, type Requested, type SslMode, stricter, tlsFiles } from "./readParameters.ts"
@@ -31,10 +31,10 @@ export const databaseOf = (kind: DatabaseKind, table: string, settings: UrlSetti
     const parts = yield* splitUrl(kind, settings.url)
     const parameters = kind === "postgres" ? parts.parameters : new Map<string, string>()
     const target = parameters.get("target_session_attrs")
-    const needsPrimary = target === "read-write" || target === "primary"
+    const role: ServerRole = target === "read-write" || target === "primary" ? target : "any"
     const requested = yield* readParameters(kind, parts, [
       ...table === "store" ? ["schema"] : [],
-      ...needsPrimary || target === "any" ? ["target_session_attrs"] : []
+      ...role === target ? ["target_session_attrs"] : []
     ])
     if (!/^\d*$/.test(parameters.get("connect_timeout") ?? "")) {
       return yield* Result.fail("expected whole seconds in connect_timeout")
@@ -51,7 +51,7 @@ export const databaseOf = (kind: DatabaseKind, table: string, settings: UrlSetti
       database: parameters.get("dbname") ?? parts.path,
       tls,
       methods: requested.methods,
-      needsPrimary,
+      role,
       parameters,
       dialLimits: settings.dialLimits,
       warnings: requested.warnings.map((warning) => `${table}.url: ${warning}`)

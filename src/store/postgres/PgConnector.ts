@@ -6,14 +6,20 @@ import type { BackendMessage } from "@effect/sql-pg/PgProtocol"
 import * as PgTypes from "@effect/sql-pg/PgTypes"
 import { Duration, Effect, Exit, Latch, Scope, Semaphore } from "effect"
 import { ConnectionError, SqlError } from "effect/sql/SqlError"
-import type { Duplex } from "node:stream"
-import { connectPostgres } from "../../base/platform/outbound/connectPostgres.ts"
-import type { Database, Server } from "../../base/platform/outbound/Database.ts"
+import { ClosedByServer, type Driver } from "../../base/platform/outbound/connectPostgres.ts"
+import type { Database, ServerRole } from "../../base/platform/outbound/Database.ts"
+import {
+  findPostgres,
+  type FoundServer,
+  type HostFailure,
+  WrongRole
+} from "../../base/platform/outbound/findPostgres.ts"
 import { storeDatabaseOf } from "../../config/database/databaseOf.ts"
 import { schemaOf } from "../../config/storeUrl.ts"
 import { type StoreFailure, storeFailure } from "../Engine.ts"
 import { failureOf } from "./failures.ts"
-import { overrideDefaults } from "./serverDefaults.ts"
+import { begin, overrideDefaults } from "./serverDefaults.ts"
+import { mayTerminate, terminate } from "./terminate.ts"
 
 export interface PgAddress {
   readonly database: Database
@@ -44,13 +50,16 @@ export type Prepare = (connection: PgConnection, isPooled: boolean) => Effect.Ef
 const minTimeoutMillis = 5_000
 const maxTimeoutMillis = 40_000
 
-/** A broker needs the primary. An export may read from a standby, and waits longer because it cannot try again. */
-type Purpose = "broker" | "export"
+/**
+ * A broker needs the primary, and its writer keeps locks there. An export may read from a standby, and waits longer
+ * because it cannot try again.
+ */
+type Purpose = "writer" | "broker" | "export"
 
 export class PgConnector {
   /**
-   * True if a pooler such as PgBouncer is between the broker and the server. Then a server connection belongs to one
-   * transaction only, and settings made with SET do not last. This is known after the first connect.
+   * See `FoundServer`. This is known after the first connect. A writer whose role may not end server processes works as
+   * behind a pooler too, because nobody could release a lock that lasts as long as its connection.
    */
   isPooled = false
   private readonly address: PgAddress
@@ -58,8 +67,6 @@ export class PgConnector {
   private readonly purpose: Purpose
   private readonly turn = Semaphore.makeUnsafe(1)
   private held: { readonly session: PgSession; readonly scope: Scope.Closeable } | undefined
-  /** The servers in the order in which they are tried. One that fails goes to the end. */
-  private servers: ReadonlyArray<Server>
   private formerProcess: ServerProcess | undefined
   private timeoutMillis = minTimeoutMillis
 
@@ -67,7 +74,6 @@ export class PgConnector {
     this.address = address
     this.prepare = prepare
     this.purpose = purpose
-    this.servers = address.database.servers
   }
 
   /** Runs one piece of work at a time. `within` replaces the usual time for each of its statements. */
@@ -100,14 +106,10 @@ export class PgConnector {
     })
   }
 
-  private failed({ hasTimedOut }: PgSession): void {
+  private failed({ avoid, hasTimedOut }: PgSession): void {
     if (!hasTimedOut) return
     this.timeoutMillis = Math.min(2 * this.timeoutMillis, maxTimeoutMillis)
-    this.skipHost()
-  }
-
-  private skipHost(): void {
-    this.servers = [...this.servers.slice(1), ...this.servers.slice(0, 1)]
+    avoid()
   }
 
   private connected(): Effect.Effect<PgSession, SqlError | StoreFailure> {
@@ -119,12 +121,8 @@ export class PgConnector {
   private reconnect(): Effect.Effect<PgSession, SqlError | StoreFailure> {
     return Effect.gen({ self: this }, function* () {
       yield* this.drop()
-      const session = yield* this.findServer()
-      if (session.isPooled !== this.isPooled) {
-        // The options assumed a direct server but there is a pooler, or the reverse. So this connects again.
-        this.isPooled = session.isPooled
-        return yield* this.reconnect()
-      }
+      const session = yield* this.connect()
+      this.isPooled = session.isPooled
       if (this.formerProcess !== undefined) yield* session.terminate(this.formerProcess)
       this.formerProcess = session.process
       yield* this.prepare(session.connection, this.isPooled)
@@ -132,54 +130,36 @@ export class PgConnector {
     })
   }
 
-  /** Tries each host once. The failure has the reasons of all hosts. */
-  private findServer(earlier: ReadonlyArray<string> = []): Effect.Effect<PgSession, StoreFailure> {
-    return Effect.catch(this.connect(), (error) => {
-      const { name } = this.address
-      const { kind, message } = failureOf(name, error)
-      const reasons = [...earlier, earlier.length === 0 ? message : message.replace(`store ${name}: `, "")]
-      this.skipHost()
-      return Effect.andThen(
-        this.drop(),
-        reasons.length < this.servers.length
-          ? this.findServer(reasons)
-          : Effect.fail(storeFailure(kind, reasons.join("; ")))
-      )
-    })
+  /** If the only server is read-only, it still serves reads. */
+  private get role(): ServerRole {
+    if (this.purpose === "export") return "any"
+    return this.address.database.servers.length > 1 ? "read-write" : "primary"
   }
 
   private connect(): Effect.Effect<PgSession, SqlError | StoreFailure> {
-    const { address } = this
-    return Effect.gen({ self: this }, function* () {
-      const [server = { path: "" }] = this.servers
-      const connecting = connectPostgres(address.database, server, {
-        timeoutMillis: minTimeoutMillis,
-        maxMessageSize: 512 * 1024 * 1024,
-        // Behind a pooler, a statement prepared on one connection does not exist on the next.
-        prepare: !this.isPooled
-      })
-      const scope = Scope.makeUnsafe()
-      const session = yield* PgSession.open(connecting, minTimeoutMillis).pipe(
+    const { database, name } = this.address
+    const scope = Scope.makeUnsafe()
+    return findPostgres(database, this.role, { timeoutMillis: minTimeoutMillis, maxMessageSize: 512 * 1024 * 1024 })
+      .pipe(
+        Effect.mapError((failures) => failureOfHosts(name, failures)),
+        Effect.flatMap((found) => PgSession.open(found, name, this.purpose)),
         Scope.provide(scope),
+        Effect.tap((session) => Effect.sync(() => this.held = { session, scope })),
         Effect.onError(() => Scope.close(scope, Exit.void))
       )
-      this.held = { session, scope }
-      if (!session.isStandby || this.purpose === "export") return session
-      return yield* Effect.fail(storeFailure("read_only", `store ${address.name}: the server is a read-only standby`))
-    })
   }
 }
 
-/** The driver offers neither the server's warnings nor a way to drop a connection. These of its fields give us both. */
-interface Driver extends PgConnection {
-  readonly session: { readonly socket: Duplex }
-  dispatch: (message: BackendMessage<unknown>) => void
-  fatal(error: SqlError): void
-  query: PgConnection["query"]
+/** Has the reasons of all hosts. If one of them may recover soon, clients should wait for it. */
+const failureOfHosts = (name: string, failures: ReadonlyArray<HostFailure>): StoreFailure => {
+  const prefix = `store ${name}: `
+  const all = failures.map((one) =>
+    one instanceof WrongRole ? storeFailure("read_only", prefix + one.message) : failureOf(name, one)
+  )
+  const { kind = "unreachable" } = all.find(({ kind }) => kind === "unreachable" || kind === "read_only") ?? all[0] ??
+    {}
+  return storeFailure(kind, prefix + all.map(({ message }) => message.slice(prefix.length)).join("; "))
 }
-
-const isDriver = (connection: PgConnection): connection is Driver =>
-  "session" in connection && "dispatch" in connection && "fatal" in connection
 
 /** Identifies a server process. Its id alone does not, because a server uses ids again. */
 interface ServerProcess {
@@ -188,8 +168,8 @@ interface ServerProcess {
 }
 
 const startedAt = "extract(epoch FROM backend_start)::text"
-const introduce = "SELECT pg_backend_pid() AS pid, pg_is_in_recovery() AS is_standby, " +
-  `(SELECT ${startedAt} FROM pg_stat_activity WHERE pid = pg_backend_pid()) AS started_at`
+const introduce = `SELECT ${startedAt} AS started_at, ${mayTerminate} AS may_terminate FROM pg_stat_activity ` +
+  "WHERE pid = pg_backend_pid()"
 
 /** A statement without a response is looked at this often. */
 const watchMillis = 250
@@ -201,9 +181,10 @@ const cancelWithin = "1 second"
  */
 class PgSession {
   /** How long the server may be silent during a statement, in ms. */
-  timeoutMillis: number
+  timeoutMillis = minTimeoutMillis
   hasTimedOut = false
-  isStandby = false
+  isPooled: boolean
+  readonly avoid: () => void
   /** Undefined behind a pooler, where a server process belongs to one transaction only. */
   process: ServerProcess | undefined
   readonly connection: Driver
@@ -211,9 +192,10 @@ class PgSession {
   private silentMillis: number | undefined
   private readonly isRunning = Latch.makeUnsafe()
 
-  private constructor(driver: Driver, timeoutMillis: number) {
+  private constructor({ avoid, connection: driver, isPooled }: FoundServer) {
     this.connection = driver
-    this.timeoutMillis = timeoutMillis
+    this.isPooled = isPooled
+    this.avoid = avoid
     const { dispatch } = driver
     const query = driver.query.bind(driver)
     driver.dispatch = (message) => {
@@ -231,25 +213,20 @@ class PgSession {
   }
 
   static readonly open = Effect.fnUntraced(function* (
-    connecting: Effect.Effect<PgConnection, SqlError, Scope.Scope>,
-    timeoutMillis: number
-  ): Effect.fn.Return<PgSession, SqlError, Scope.Scope> {
-    const connection = yield* connecting
-    if (!isDriver(connection)) return yield* Effect.die(new Error("the driver of PostgreSQL has changed its fields"))
-    const session = new PgSession(connection, timeoutMillis)
+    found: FoundServer,
+    name: string,
+    purpose: Purpose
+  ): Effect.fn.Return<PgSession, SqlError | StoreFailure, Scope.Scope> {
+    const session = new PgSession(found)
+    const { connection, isPooled } = session
     yield* Effect.forkScoped(session.watch())
+    if (isPooled) return yield* Effect.as(requireTransactions(connection, name), session)
     const { rows: [row] } = yield* connection.query(introduce, [], false)
-    const pid = Number(row?.["pid"])
-    session.isStandby = row?.["is_standby"] === true
-    // A pooler reports a process id of its own.
-    if (pid === connection.processId) session.process = { pid, startedAt: String(row?.["started_at"]) }
-    if (!session.isPooled) yield* connection.query(overrideDefaults, [], false)
+    session.isPooled = purpose === "writer" && row?.["may_terminate"] === false
+    session.process = { pid: connection.processId, startedAt: String(row?.["started_at"]) }
+    yield* connection.query(overrideDefaults, [], false)
     return session
   })
-
-  get isPooled(): boolean {
-    return this.process === undefined
-  }
 
   get isClosed(): boolean {
     return this.connection.session.socket.destroyed
@@ -257,8 +234,7 @@ class PgSession {
 
   /** Ends the process of a former connection. The server may not know that its client is gone, and keep its locks. */
   terminate({ pid, startedAt: at }: ServerProcess): Effect.Effect<unknown, SqlError> {
-    const sql = `SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE pid = $1 AND ${startedAt} = $2`
-    return this.connection.query(sql, [PgTypes.int4(pid), PgTypes.text(at)], false)
+    return terminate(this.connection, `pid = $1 AND ${startedAt} = $2`, [PgTypes.int4(pid), PgTypes.text(at)])
   }
 
   private watch(): Effect.Effect<never> {
@@ -288,6 +264,18 @@ class PgSession {
     )
   }
 }
+
+/** In its statement mode, PgBouncer responds to BEGIN with a protocol violation, and closes the connection. */
+const requireTransactions = (connection: PgConnection, name: string): Effect.Effect<unknown, SqlError | StoreFailure> =>
+  connection.query(begin).pipe(
+    Effect.andThen(connection.query("ROLLBACK")),
+    Effect.mapError((error) => {
+      const { cause } = error.reason
+      if (!(cause instanceof ClosedByServer) || cause.sqlState !== "08P01") return error
+      const advice = "The store needs transactions, so give the pooler pool_mode = transaction"
+      return storeFailure("unreachable", `store ${name}: ${cause.message}. ${advice}`)
+    })
+  )
 
 const unreplicated = "the server has stopped waiting for its synchronous standby, so the commit does not count"
 

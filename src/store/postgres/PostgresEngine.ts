@@ -180,7 +180,11 @@ export const openPostgres = (options: PostgresOptions): OpenEngine =>
     const lease = new Lease(schema, name, options.member)
     // Other members may have to adopt a new store too.
     const newVersion = (yield* KeptFormat) === undefined ? storeVersion : format3
-    const writer = new PgConnector(address, prepareWriter({ schema, name, lease, adopts, newVersion }, durability))
+    const writer = new PgConnector(
+      address,
+      prepareWriter({ schema, name, lease, adopts, newVersion }, durability),
+      "writer"
+    )
     const reader = new PgConnector(address, () => Effect.void)
     yield* Effect.addFinalizer(() => Effect.andThen(writer.drop(), reader.drop()))
     const found = yield* writer.use((connection) => versionOf(connection, schema, name))

@@ -36,6 +36,9 @@ const codeOf = (cause: unknown): string | undefined => {
 export const isSerializationFailure = (error: SqlError | StoreFailure): boolean =>
   error._tag === "SqlError" && codeOf(error.reason.cause) === "40001"
 
+/** True if the role lacks a privilege. */
+export const isDenied = ({ reason }: SqlError): boolean => codeOf(reason.cause) === "42501"
+
 export const kindOf = ({ reason }: SqlError): StoreFailureKind => {
   const code = codeOf(reason.cause)
   if (code !== undefined) return kinds.get(code) ?? kinds.get(code.slice(0, 2)) ?? "failing"

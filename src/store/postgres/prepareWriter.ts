@@ -9,6 +9,7 @@ import { hasLog, isKnownVersion } from "../migration/versions.ts"
 import { storeVersion } from "../storeVersion.ts"
 import { inUse, type Lease } from "./Lease.ts"
 import { createTables, hasTable, statementsFor } from "./schema.ts"
+import { terminate } from "./terminate.ts"
 
 export interface WriterOptions {
   readonly schema: string
@@ -55,17 +56,24 @@ const lockHolder = Effect.fnUntraced(function* (connection: PgConnection, schema
 })
 
 /** A frozen broker keeps its connection and so its lock. This closes the connection, if that broker has no right to it. */
-const evictHolder = Effect.fnUntraced(function* (connection: PgConnection, { adopts, lease, schema }: WriterOptions) {
-  const pid = yield* lockHolder(connection, schema)
-  if (pid === undefined) return
-  if (!(yield* lease.isGranted(connection))) {
-    if (!adopts) return
-    yield* lease.requireSilence(connection)
+const evictHolder = Effect.fnUntraced(
+  function* (connection: PgConnection, { adopts, lease, name, schema }: WriterOptions) {
+    const pid = yield* lockHolder(connection, schema)
+    if (pid === undefined) return
+    if (!(yield* lease.isGranted(connection))) {
+      if (!adopts) return
+      yield* lease.requireSilence(connection)
+    }
+    // Another member may have adopted the store in the meantime.
+    if ((yield* lockHolder(connection, schema)) !== pid) return
+    if (yield* terminate(connection, "pid = $1", [PgTypes.int4(pid)])) return
+    return yield* Effect.fail(storeFailure(
+      "locked",
+      `store ${name}: a silent emqttd keeps this store through server process ${pid}, which this role may not end. ` +
+        `End that emqttd, or run as an administrator: SELECT pg_terminate_backend(${pid})`
+    ))
   }
-  // Another member may have adopted the store in the meantime.
-  if ((yield* lockHolder(connection, schema)) !== pid) return
-  yield* connection.query("SELECT pg_terminate_backend($1)", [PgTypes.int4(pid)])
-})
+)
 
 /**
  * A pooler gives the connection to other clients after each transaction. So this only checks that no other broker has

@@ -14,6 +14,9 @@ export type Server = { readonly host: string; readonly port: number; readonly na
   readonly path: string
 }
 
+/** The server that a URL of PostgreSQL asks for, as in `target_session_attrs`. A primary can be read-only. */
+export type ServerRole = "any" | "primary" | "read-write"
+
 export type TlsFile = "ca" | "certificate" | "key"
 
 /** "" means no file. */
@@ -38,8 +41,7 @@ export interface Database extends Dialling {
   readonly tls: DatabaseTls
   /** The methods of authentication that a PostgreSQL server may ask for. */
   readonly methods: ReadonlyArray<string> | undefined
-  /** True if a standby of PostgreSQL will not do. */
-  readonly needsPrimary: boolean
+  readonly role: ServerRole
   readonly parameters: ReadonlyMap<string, string>
   readonly warnings: ReadonlyArray<string>
 }

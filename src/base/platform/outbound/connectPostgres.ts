@@ -2,7 +2,7 @@
 // because it lacks most modes of TLS, `require_auth` and SASLprep.
 // The password is sent only with a method that the URL allows.
 import * as PgConnection from "@effect/sql-pg/PgConnection"
-import { encodeSslRequest, makeParser } from "@effect/sql-pg/PgProtocol"
+import { type BackendMessage, encodeSslRequest, makeParser } from "@effect/sql-pg/PgProtocol"
 import { Effect, Predicate, Redacted, Result, type Scope } from "effect"
 import { ConnectionError, SqlError } from "effect/sql/SqlError"
 import type { Socket } from "node:net"
@@ -13,13 +13,34 @@ import { prepared } from "../saslprep.ts"
 import { ConnectFailed, type Database, databaseDialer, handshakeAdvice, keptAlive, type Server } from "./Database.ts"
 import { startTls } from "./Dialer.ts"
 
-export interface PostgresOptions extends Pick<PgConnection.Config, "maxMessageSize" | "prepare"> {
+export interface PostgresOptions extends Pick<PgConnection.Config, "maxMessageSize"> {
   /** The time for the login, unless the URL has `connect_timeout`. */
   readonly timeoutMillis: number
 }
 
+/** The driver offers neither the server's warnings nor a way to drop a connection. These of its fields give us both. */
+export interface Driver extends PgConnection.PgConnection {
+  readonly session: { readonly socket: Duplex }
+  dispatch: (message: BackendMessage<unknown>) => void
+  fatal: (error: SqlError, destroysSocket?: boolean) => void
+  query: PgConnection.PgConnection["query"]
+}
+
+const isDriver = (connection: PgConnection.PgConnection): connection is Driver =>
+  "session" in connection && "dispatch" in connection && "fatal" in connection
+
+/** The server has reported an error during a statement, and has then closed the connection. */
+export class ClosedByServer extends Error {
+  readonly sqlState: string | undefined
+
+  constructor(reason: string | undefined, sqlState: string | undefined) {
+    super(`the server has closed the connection: ${reason}`)
+    this.sqlState = sqlState
+  }
+}
+
 type Failure = ConnectFailed | SqlError
-type Connecting<E> = Effect.Effect<PgConnection.PgConnection, E, Scope.Scope>
+type Connecting<E> = Effect.Effect<Driver, E, Scope.Scope>
 
 /** Only SCRAM takes the password after SASLprep, and the driver needs it before the server names its method. */
 const needsRawPassword = new ConnectFailed("the server asks for the password without SASLprep")
@@ -130,7 +151,7 @@ interface Attempt {
 const logIn = Effect.fnUntraced(function* (
   database: Database,
   { another, password, socket }: Attempt,
-  { maxMessageSize, prepare }: PostgresOptions
+  { maxMessageSize }: PostgresOptions
 ) {
   const { methods, parameters, table } = database
   let refusal: ConnectFailed | undefined
@@ -154,11 +175,26 @@ const logIn = Effect.fnUntraced(function* (
     applicationName: parameters.get("application_name") ?? "emqttd",
     startupOptions: parameters.get("options"),
     connectTimeout: Infinity,
-    maxMessageSize,
-    prepare
+    maxMessageSize
   }).pipe(Effect.onError(() => Effect.sync(() => socket.destroy())), Effect.mapError((error) => refusal ?? error))
-  return refusal === undefined ? connection : yield* Effect.fail(refusal)
+  if (!isDriver(connection)) return yield* Effect.die(new Error("the driver of PostgreSQL has changed its fields"))
+  return refusal === undefined ? keepLastError(connection) : yield* Effect.fail(refusal)
 })
+
+/** The driver reports an error only when the server is ready again. Otherwise it says no more than "Connection closed". */
+const keepLastError = (driver: Driver): Driver => {
+  const { dispatch } = driver
+  const fatal = driver.fatal.bind(driver)
+  let cause: ClosedByServer | undefined
+  driver.dispatch = (message) => {
+    dispatch(message)
+    if (message._tag === "ErrorResponse") cause = new ClosedByServer(message.fields.message, message.fields.code)
+    else if (message._tag === "ReadyForQuery") cause = undefined
+  }
+  driver.fatal = (error, destroysSocket) =>
+    fatal(cause ? new SqlError({ reason: new ConnectionError({ cause, operation: "query" }) }) : error, destroysSocket)
+  return driver
+}
 
 const methodNames: ReadonlyMap<string, string> = new Map([
   ["AuthenticationCleartextPassword", "password"],

@@ -85,7 +85,7 @@ export const openSink: OpenSink = (settings) => {
   const name = `sinks.${settings.name}`
   const failed = Effect.mapError(databaseFailure(name, classifyPostgres))
   return openSqlSink<SqlConnection, string>(settings, {
-    open: (destination) => failed(openPostgres(name, destination, largestResponse)),
+    open: (destination) => failed(openPostgres(name, destination, { maxMessageSize: largestResponse, writes: true })),
     dialect: "postgres",
     execute: (connection, sql) => failed(connection.query(sql, [], 0, false)),
     plan: (connection, statement, rows) =>
