@@ -1473,7 +1473,7 @@ export interface BrokerSettings {
     readonly url?: string | undefined
     /** A PEM file with the CA that signed the certificate of that server. The connection must then be encrypted. "" = sslmode and sslrootcert in url decide (docs/reference/databases.md). */
     readonly ca?: string | undefined
-    /** If the store hangs, is locked or cannot be reached, clients that need it wait for this time, "1s" to "10m". Then they are refused, and /readyz fails. Choose more than a restart or a failover of your database takes. */
+    /** If the store hangs, is locked or cannot be reached, clients that need it wait for this time, "1s" to "10m". Then they are refused, and /readyz fails. Choose more than a restart or a failover of your database takes. "auto" is 45 s with PostgreSQL, and 10 s with SQLite. If a disk is full, the broker refuses clients at once. */
     readonly refuse_after?: string | 0 | undefined
     /** If the store cannot save changes (full disk, unreachable database), the broker tries again after this time, "100ms" to "10m". Until it succeeds, QoS 1 and 2 messages that must be stored are rejected. */
     readonly retry_interval?: string | 0 | undefined

@@ -5,7 +5,7 @@ import type { Broker } from "../app/Broker.ts"
 import type { Task } from "../base/otp/Scheduler.ts"
 import type { ConnectionServices } from "../broker/connection/ConnectionServices.ts"
 import { messageLimitsOf, propertyExcess, sizeExcess, topicExcess } from "../broker/publish/messageLimits.ts"
-import { publishAcknowledged, PublishQueue } from "../broker/publish/PublishQueue.ts"
+import { publishAcknowledged, PublishQueue, reportedCode } from "../broker/publish/PublishQueue.ts"
 import { AckMode, brokerSource } from "../broker/publish/Source.ts"
 import { isFields, isQoS, payloadOf, propertyError, shown, topicError } from "../features/plugins/readOutcome.ts"
 import { isOutOfCluster, leavingReason } from "../manage/cluster/ClusteredNode.ts"
@@ -84,7 +84,12 @@ export class OwnPublisher implements Task {
           continue
         }
         try {
-          publishAcknowledged(services, queue, next.message, ({ reasonCode }) => this.complete(publication, reasonCode))
+          publishAcknowledged(
+            services,
+            queue,
+            next.message,
+            (result) => this.complete(publication, reportedCode(result))
+          )
         } catch (defect) {
           this.complete(publication, ReasonCode.UnspecifiedError)
           throw defect

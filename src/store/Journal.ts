@@ -72,6 +72,7 @@ export class Journal {
   private readonly counters: Counters
   private readonly onUnstorable: (topic: string, defect: unknown) => void
   private lastSession: number
+  private lastingChange = 0
   private lastMessage: number
   /**
    * Expired sessions that are in no batch yet, oldest first. If the broker stops first, the next start finds them
@@ -346,6 +347,15 @@ export class Journal {
   /** The batch with the changes of the span. 0 if the span has none that an acknowledgement has to wait for. */
   batchOf(span: Span): number {
     return this.batches.changes === span ? 0 : this.batches.number
+  }
+
+  /** The last change has stored a message in a way that `withdraw` cannot undo. */
+  markLasting(): void {
+    this.lastingChange = this.batches.changes
+  }
+
+  isLasting(span: Span): boolean {
+    return this.lastingChange > span
   }
 
   /** Returns a batch whose commit includes all changes so far. It is committed soon, even if it is empty. */

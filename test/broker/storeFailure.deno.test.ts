@@ -87,6 +87,18 @@ describe("while the store is full", () => {
     expect([sessions.get("a")?.pending, sessions.get("s")?.pending]).toEqual([0, 0])
   })
 
+  it("a retained message cannot be withdrawn, so it gets no refusal, but the message before it does", async () => {
+    await (await broker.durable(5, "s")).subscribe("q", 1)
+    const publisher = await broker.connect(5, { clientId: "p" })
+    full = true
+    publisher.send(Buffer.concat([
+      publishBytes(5, 0x32, "q", { messageId: 1, payload: "refused" }),
+      publishBytes(5, 0x33, "r", { messageId: 2, payload: "in doubt" })
+    ]))
+    await publisher.receive("puback", { messageId: 1, reasonCode: 0x97 })
+    await publisher.receive("disconnect", { reasonCode: 0x97 })
+  })
+
   it("a PUBCOMP that waits for the store holds no refusal up", async () => {
     const subscriber = await broker.durable(5, "s")
     await subscriber.subscribe("q", 1)

@@ -90,6 +90,19 @@ describe("while a store of a cluster is down", () => {
     await expectKept(b, "one")
   })
 
+  it("a message that another node keeps is not refused: its publisher is disconnected", async () => {
+    const { a, b } = await start(300)
+    const [publisher, late] = [await a.connect(5), await a.connect(5)]
+    const unlock = await lockStores(a, b)
+    publisher.send(publishBytes(5, 0x32, "kept", { messageId: 1, payload: "in doubt" }))
+    await publisher.receive("disconnect", { reasonCode: 0x97 })
+    await until("the sender knows of the stall", () => a.remote.forwarder.hasStalledPeer)
+    late.send(publishBytes(5, 0x32, "kept", { messageId: 1, payload: "refused" }))
+    await late.receive("puback", { messageId: 1, reasonCode: 0x97 })
+    await unlock()
+    await expectKept(b, "in doubt")
+  })
+
   describe.each(["a", "b"])("a QoS 1 message for two connected durable sessions on %s", (home) => {
     const publish = async (topic: string, header = 0x32) => {
       const nodes = await start(never, { forwardTimeoutMillis: never })
@@ -175,6 +188,20 @@ describe("while a store of a cluster is down", () => {
     for (let round = 0; round < 3; round++) await expectFlow(publisher, subscriber)
     await unlock()
     await expectKept(b, ...payloads)
+  })
+
+  it("so are they while the clients of that node still wait for its store", async () => {
+    const { a, b } = await start(never, { outboxMessages: 8, forwardTimeoutMillis: 100 })
+    const publisher = await a.connect(5)
+    const unlock = await lockStores(b)
+    await publisher.publish("kept", "1", { qos: 1 })
+    await until("the sender knows of the stall", () => a.remote.forwarder.hasStalledPeer)
+    const payloads = ["2", "3", "4", "5", "6"]
+    for (const payload of payloads) await publisher.publish("kept", payload, { qos: 1 })
+    publisher.send(publishBytes(5, 0x32, "kept", { messageId: 9, payload: "refused" }))
+    await publisher.receive("puback", { messageId: 9, reasonCode: 0x97 })
+    await unlock()
+    await expectKept(b, "1", ...payloads)
   })
 
   it("clean clients with wills connect, change their node, and leave nothing in memory", async () => {

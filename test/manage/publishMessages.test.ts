@@ -82,6 +82,18 @@ describe("publishMessages", () => {
     assert.strictEqual(await publish("a", "other"), ReasonCode.NoMatchingSubscribers)
   })
 
+  it("does not call a message refused that may still be delivered", async () => {
+    await broker.start()
+    isFull = true
+    const retained = async () => {
+      const given = [readMessage({ topic: "r", payload: "x", qos: 1, retain: true })]
+      const result = await publishMessages(broker.broker, given, principalOf("a"))
+      return "error" in result ? result.error.reasonCode : result.results[0]?.reasonCode
+    }
+    assert.strictEqual(await retained(), ReasonCode.UnspecifiedError)
+    assert.strictEqual(await retained(), ReasonCode.QuotaExceeded)
+  })
+
   it("lets only that request wait for which an access rule is slow", async () => {
     await broker.start()
     const waiting: Array<() => void> = []

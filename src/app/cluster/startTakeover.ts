@@ -10,6 +10,7 @@ import { GossipOwnership, gossipPolicy } from "../../cluster/sessions/gossip/Gos
 import { ClusterReconciler } from "../../cluster/sessions/reconcile/ClusterReconciler.ts"
 import { Takeover, type TakeoverOptions } from "../../cluster/sessions/Takeover.ts"
 import { slowdownOf } from "../../config/crowding.ts"
+import { refuseAfterOf } from "../../config/sections/store.ts"
 import { isInMinority, type PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
 import { raisedBeside } from "../../metrics/generalAlerts.ts"
 import type { HeldLease } from "../../store/shared/HeldLease.ts"
@@ -154,7 +155,7 @@ const makeDatabase = (needs: OwnershipNeeds, takeover: Takeover, table: OwnerTab
   new DatabaseOwnership(takeover, {
     ...sharedOptions(needs),
     table,
-    databaseMillis: needs.core.services.settings.store.refuseAfterMillis,
+    databaseMillis: refuseAfterOf(needs.core.services.settings.store),
     isAmongOthers: () => !isInMinority(needs.clusteredNode) && needs.clusteredNode.lifecycle.recoveries.size === 0,
     onFailure: (failure) => {
       const { log } = needs.core.services

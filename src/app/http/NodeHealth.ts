@@ -3,6 +3,7 @@
 // nodes out of service.
 import { Effect } from "effect"
 import { SetOnce } from "../../base/std/hooks.ts"
+import { refuseAfterOf } from "../../config/sections/store.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { type ClusteredNode, isInMinority } from "../../manage/cluster/ClusteredNode.ts"
 import type { Extensions } from "../../manage/feature/Extensions.ts"
@@ -74,8 +75,10 @@ export class NodeHealth implements HealthChecks {
   watchStores({ engine, journal }: DurableStore, node: ClusteredNode | undefined, settings: Settings): void {
     const lease = leaseOf(engine)
     const isOwnWorker = (peer: string) => node?.membership.machines.workers.has(peer)
+    const cutOffMillis = Math.max(refuseAfterOf(settings.store), 4 * renewMillis)
+    // When the lease has run out, other members may take over the sessions. Clients should then go to them.
     const isCutOff = () =>
-      lease !== undefined && lease.age >= Math.max(settings.store.refuseAfterMillis, 4 * renewMillis)
+      lease !== undefined && (lease.age >= cutOffMillis || (lease.hasRunOut && lease.watch.members.length > 1))
     node?.routes.parts.stores.isCutOff.set(isCutOff)
     const ownError = () => {
       if (isCutOff()) return "the database does not respond"

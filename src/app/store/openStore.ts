@@ -4,6 +4,7 @@ import { Effect, Latch, type Scope } from "effect"
 import { nextRound } from "../../base/otp/beats.ts"
 import type { Supervisor } from "../../base/otp/Supervisor.ts"
 import { slowdownOf, tickMillisAt } from "../../config/crowding.ts"
+import { refuseAfterOf } from "../../config/sections/store.ts"
 import { thisNode } from "../../metrics/Alerts.ts"
 import type { LogSink } from "../../metrics/EventLog.ts"
 import { goodNews, lostByFailure, raisedBeside } from "../../metrics/generalAlerts.ts"
@@ -67,7 +68,7 @@ const fieldsOf = ({ description: store }: Engine, { kind, message: reason }: Sto
 
 const makeJournal = (foundation: Foundation, engine: Engine | undefined, reads: StoreReads): Journal => {
   const { counters, log, scheduler, settings } = foundation
-  const { commitDelayMillis, gatherMillis, maxPendingBytes, refuseAfterMillis } = settings.store
+  const { commitDelayMillis, gatherMillis, maxPendingBytes } = settings.store
   if (engine === undefined) return new Journal({ scheduler, counters, enabled: false, commitDelayMillis })
   const { message, session } = engine.highest
   const lease = leaseOf(engine)
@@ -102,7 +103,7 @@ const makeJournal = (foundation: Foundation, engine: Engine | undefined, reads: 
     quietTickMillis: tickMillisAt(slowdownOf(settings)),
     session,
     message,
-    refuseAfterMillis,
+    refuseAfterMillis: refuseAfterOf(settings.store),
     leaseMillis: lease && (() => lease.safeMillis),
     onDelay,
     onAlarm,

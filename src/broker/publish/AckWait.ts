@@ -17,6 +17,8 @@ export class AckWait {
   private forward: Forward | null
   /** The message as the store gets it. A plugin may have replaced the published message with this one. */
   private recorded: Recorded | undefined
+  /** True if the retainer or a stream has the message. */
+  private isLasting: boolean
   /** The changes whose commit may be paced or deferred. Null: there are none, or that is decided. */
   private span: Span | null = null
 
@@ -26,14 +28,16 @@ export class AckWait {
     this.deferral = from === undefined || batch > 0 ? null : from.deferral
     this.forward = from === undefined ? null : from.forward
     this.recorded = from?.recorded
+    this.isLasting = from !== undefined && from.isLasting
   }
 
   /** Makes this the wait of the next message, whose steps have recorded the changes of `span`. */
-  reset(span: Span, batch: number, forward: Forward | null, recorded?: Recorded): this {
+  reset(span: Span, batch: number, forward: Forward | null, recorded?: Recorded, isLasting = false): this {
     this.batch = batch
     this.deferral = null
     this.forward = forward
     this.recorded = recorded
+    this.isLasting = isLasting
     this.span = batch === 0 ? null : span
     return this
   }
@@ -101,11 +105,16 @@ export class AckWait {
     else this.forward.wait({ wake: callback })
   }
 
-  /** The store fails, and the publisher gets a refusal, which waits for nothing. The message is not delivered any more. */
-  withdraw(journal: Pick<Journal, "withdraw">): void {
+  /**
+   * The store fails. Returns true if the message is not delivered any more, so that its publisher may get a refusal, which
+   * waits for nothing. Only the queues of this node give a message back. If it has gone elsewhere too, its outcome is open.
+   */
+  withdraw(journal: Pick<Journal, "withdraw">): boolean {
+    if (this.isLasting || this.forward?.isDurable === true) return false
     this.batch = 0
     this.forward = null
     if (this.recorded !== undefined) journal.withdraw(this.recorded)
+    return true
   }
 }
 

@@ -99,9 +99,17 @@ export class PublishQueue implements Task {
 // Publishes a message and reports when it is safe. That is the moment at which a client would get PUBACK or PUBREC. For
 // publishers without a socket, such as the HTTP API.
 // A message with QoS 1 or 2 is acknowledged after the store has committed it and the other nodes have it. If
-// the store fails first, the message is withdrawn and refused.
+// the store fails first, the message is withdrawn if possible, and refused.
 
-export type Acknowledgement = Pick<PublishResult, "denied" | "isUndecided" | "quota" | "reasonCode" | "receivers">
+export interface Acknowledgement
+  extends Pick<PublishResult, "denied" | "isUndecided" | "quota" | "reasonCode" | "receivers"> {
+  /** True if the store has failed, but the message may still be delivered. */
+  readonly isInDoubt?: boolean
+}
+
+/** The code for a publisher outside the broker. 0x97 would promise that the message is not delivered later. */
+export const reportedCode = ({ isInDoubt, reasonCode }: Acknowledgement): number =>
+  isInDoubt === true ? ReasonCode.UnspecifiedError : reasonCode
 
 export interface AcknowledgedParts {
   readonly journal: Pick<Journal, "admission" | "committed" | "failing" | "wait" | "withdraw">
@@ -160,8 +168,8 @@ class PendingAck implements Task, Waiter {
     if (wait.isOver(journal.committed)) return this.finish(this.acknowledgement)
     if (wait.neededBatch <= journal.committed) return
     if (journal.failing === null) return journal.wait(this)
-    wait.withdraw(journal)
-    this.finish({ reasonCode: ReasonCode.QuotaExceeded, receivers: 0, denied: undefined })
+    const isInDoubt = !wait.withdraw(journal)
+    this.finish({ reasonCode: ReasonCode.QuotaExceeded, receivers: 0, denied: undefined, isInDoubt })
   }
 
   private finish(acknowledgement: Acknowledgement): void {

@@ -98,7 +98,7 @@ export interface PublishParts {
   readonly retainer: Pick<Retainer, "limitFor" | "store" | "storeAccepted">
   readonly journal: Pick<
     Journal,
-    "admission" | "announce" | "batch" | "batchOf" | "beginSpan" | "retained"
+    "admission" | "announce" | "batch" | "batchOf" | "beginSpan" | "isLasting" | "retained"
   >
   readonly counters: Counters
   readonly observers: Pick<Observers, "messageAccepted" | "withoutReceiver">
@@ -236,7 +236,13 @@ export const makePublish = (parts: PublishParts): Publish => {
     }
     result.reasonCode = receivers === 0 ? ReasonCode.NoMatchingSubscribers : ReasonCode.Success
     result.receivers = receivers
-    wait.reset(span, journal.batchOf(accepted), forward, message.recorded)
+    wait.reset(
+      span,
+      journal.batchOf(accepted),
+      forward,
+      message.recorded,
+      message.retain || journal.isLasting(accepted)
+    )
     return result
   }
   return Object.assign(publish, { hooks })

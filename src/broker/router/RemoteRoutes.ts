@@ -132,6 +132,8 @@ export class Forward {
   open = 0
   /** The batch of the journal that stores the message for a node that did not respond. 0: there is none. */
   batch = 0
+  /** True if a durable session on another node will get the message, even after an outage. */
+  isDurable = false
   private waiter: Waiter | undefined = undefined
 
   get settled(): boolean {

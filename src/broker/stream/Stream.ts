@@ -235,6 +235,7 @@ export class Stream implements Subscriber {
     if (message.qos === 0 && this.isStoreFull) return this.drop(message)
     const log = this.ownLog()
     const offset = log.append(message, now())
+    journal.markLasting()
     this.totals.kept++
     if (this.watchers.size > 0) this.tellWatchers(message.topic, offset, log)
     if (log.head.isFull(Math.min(this.segmentBytes, journal.admission.maxWriteBytes))) {

@@ -147,6 +147,8 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
   origin: string | null = null
   /** The message that is being delivered has a position: it must not get lost. */
   hasId = false
+  /** True if the store of a peer has stalled at the last tick. */
+  hasStalledPeer = false
 
   constructor(options: ForwarderOptions) {
     this.options = options
@@ -419,7 +421,11 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
   }
 
   tick(now: number): void {
-    for (const stream of this.streams.values()) stream.tick(now)
+    this.hasStalledPeer = false
+    for (const stream of this.streams.values()) {
+      stream.tick(now)
+      this.hasStalledPeer ||= stream.isPeerStalled
+    }
     for (const name of this.positionsDue) this.tell(name)
     this.flush()
   }

@@ -237,6 +237,7 @@ export class PeerStream {
     if (this.isTooLong({ message, target })) return null
     const waited = forward ?? new Forward()
     waited.open++
+    waited.isDurable ||= level === RouteLevel.Durable
     this.sequence = sequence
     const entry = new Entry({ epoch: this.epoch, sequence }, message, target, level, now, waited, recipients)
     entry.slackMillis = slack.slackMillis
@@ -572,13 +573,18 @@ export class PeerStream {
     const isStuck = !this.ready || this.heldUpTo !== null || this.mustWait(this.entries[this.next])
     return (this.journal.failing !== null && isStuck) ||
       (this.journal.admission.isOverQuota && (!this.ready || this.heldUpTo !== null)) ||
-      (this.owner.stores.down.has(this.peer) && this.outbox.isHalfFull)
+      (this.owner.stores.down.has(this.peer) && this.outbox.isHalfFull) ||
+      (this.isPeerStalled && this.outbox.isNearlyFull)
   }
 
   /** The members of a shared group may be clean, so their messages are refused only when an outbox or a reserve needs it. */
   get refusesGroups(): boolean {
     return (this.refusesDurable && (this.outbox.isNearlyFull || this.journal.admission.isReserveLow)) ||
       this.owner.stores.full.get(this.peer) === true
+  }
+
+  get isPeerStalled(): boolean {
+    return this.heldUpTo !== null
   }
 
   get isPeerFull(): boolean {

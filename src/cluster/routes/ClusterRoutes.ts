@@ -385,8 +385,9 @@ export class ClusterRoutes implements RemoteRoutes, Routing, BusPart {
   }
 
   cannotKeep({ payloadLength, retain, topicName }: Message): boolean {
-    const { options: { journal }, parts: { stores } } = this
-    if (journal.admission.takesMessages && stores.down.size + stores.full.size === 0) return false
+    const { options: { journal }, parts: { forwarder, stores } } = this
+    const doPeersStore = stores.down.size + stores.full.size === 0 && !forwarder.hasStalledPeer
+    if (journal.admission.takesMessages && doPeersStore) return false
     const isDeletion = retain && payloadLength === 0
     const refuses = ({ isPeerFull, refusesDurable }: PeerStream) => refusesDurable || (isPeerFull && !isDeletion)
     const { groups, levels, nodes } = this.routes.table.matchName(topicName)

@@ -23,9 +23,10 @@ export const store = section({
     ca: setting("ca", "CA certificates", text("the path of a file"), "")`
       A PEM file with the CA that signed the certificate of that server. The connection must then be encrypted.
       "" = sslmode and sslrootcert in url decide (docs/reference/databases.md).`,
-    refuseAfterMillis: setting("refuse_after", "Time to wait for the store", duration("1s", "10m"), "10s")`
+    refuseAfterMillis: setting("refuse_after", "Time to wait for the store", durationOrAuto("1s", "10m"), "auto")`
       If the store hangs, is locked or cannot be reached, clients that need it wait for this time, {range}. Then they
-      are refused, and /readyz fails. Choose more than a restart or a failover of your database takes.`,
+      are refused, and /readyz fails. Choose more than a restart or a failover of your database takes. "auto" is 45 s
+      with PostgreSQL, and 10 s with SQLite. If a disk is full, the broker refuses clients at once.`,
     retryIntervalMillis: setting("retry_interval", "Retry interval", duration("100ms", "10m"), "1s")`
       If the store cannot save changes (full disk, unreachable database), the broker tries again after this time,
       {range}. Until it succeeds, QoS 1 and 2 messages that must be stored are rejected.`,
@@ -58,3 +59,7 @@ export const store = section({
 })
 
 export type StoreSettings = typeof store.defaults
+
+/** With its default settings, Patroni promotes a standby up to 40 s after the primary is lost. A file has no failover. */
+export const refuseAfterOf = ({ engine, refuseAfterMillis }: StoreSettings): number =>
+  refuseAfterMillis !== "auto" ? refuseAfterMillis : engine === "postgres" ? 45_000 : 10_000

@@ -6,7 +6,12 @@ import type { Task } from "../../base/otp/Scheduler.ts"
 import { sumOf } from "../../base/std/collections.ts"
 import { publishLimitsOf } from "../../broker/connection/ConnectionServices.ts"
 import type { RateExcess } from "../../broker/connection/publish/PublishRate.ts"
-import { type Acknowledgement, publishAcknowledged, PublishQueue } from "../../broker/publish/PublishQueue.ts"
+import {
+  type Acknowledgement,
+  publishAcknowledged,
+  PublishQueue,
+  reportedCode
+} from "../../broker/publish/PublishQueue.ts"
 import { AckMode, originOf } from "../../broker/publish/Source.ts"
 import {
   listenerMount,
@@ -196,8 +201,10 @@ class Publishing implements Task {
   private acknowledged(
     index: number,
     message: Message,
-    { denied, isUndecided, reasonCode, receivers }: Acknowledgement
+    result: Acknowledgement
   ): void {
+    const { denied, isInDoubt, isUndecided, receivers } = result
+    const reasonCode = reportedCode(result)
     const { node: { counters, log }, request: { principal: { subject } } } = this
     if (denied !== undefined) {
       counters.messages_denied_total++
@@ -213,6 +220,8 @@ class Publishing implements Task {
     }
     const explanation = isUndecided
       ? `${denied === undefined ? "a plugin" : "a source of access rules"} that checks the message has no result`
+      : isInDoubt
+      ? "the store has failed before the message was safe; it may still be delivered when the store works again"
       : explanations[reasonCode]
     this.results[index] = { reasonCode, receivers, message: explanation ?? "" }
     if (--this.waiting > 0) return

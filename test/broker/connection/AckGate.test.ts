@@ -99,7 +99,9 @@ describe("AckGate", () => {
     hold(3, { type: Pubrec, batch: 1 })
     hold(4, { type: Pubcomp, batch: 1 })
     journal.failing = {}
-    assert.deepStrictEqual(gate.refuse(ReasonCode.QuotaExceeded), [3])
+    const pubrecs: Array<number> = []
+    assert.isTrue(gate.refuse(ReasonCode.QuotaExceeded, false, (one) => pubrecs.push(one)))
+    assert.deepStrictEqual(pubrecs, [3])
     assert.deepStrictEqual(journal.withdrawn, [recorded])
     assert.deepStrictEqual(released(), ["1", "2 97", "3 97"])
     // The next one is refused in the next turn of the connection.

@@ -68,6 +68,10 @@ export class FakeJournal {
     return this.changes
   }
 
+  isLasting(): boolean {
+    return false
+  }
+
   batchOf(span: number): number {
     return span === this.changes ? 0 : this.batch
   }

@@ -325,11 +325,14 @@ describe("a stream", () => {
     await reader.receive("publish")
 
     commit = () => Effect.fail(storeFailure("full", "the disk is full"))
-    for (const messageId of [2, 3]) {
-      send(messageId)
-      await publisher.receive("puback", { messageId, reasonCode: 0x97 })
-    }
-    await publisher.publish("t/a", "QoS 0")
+    // The stream has this message already, and keeps it when the store works again.
+    send(2)
+    await publisher.receive("disconnect", { reasonCode: 0x97 })
+    const next = await node.connect(5)
+    next.send({ cmd: "publish", topic: "t/a", payload: "x", qos: 1, messageId: 3, dup: false, retain: false })
+    await next.receive("puback", { messageId: 3, reasonCode: 0x97 })
+    await next.publish("t/a", "QoS 0")
+    await next.ping()
     assert.strictEqual(stream()?.totals.notKept, 1)
   })
 

@@ -106,23 +106,22 @@ export class AckGate {
 
   /**
    * Called while the store accepts no changes. PUBACKs and PUBRECs that wait for the store become refusals, which need
-   * not wait. Their messages are withdrawn. A PUBCOMP has no reason code for that and still waits. Returns the packet
-   * identifiers of the refused PUBRECs.
+   * not wait. Their messages are withdrawn. A PUBCOMP has no reason code for that and still waits. `onPubrec` gets the
+   * packet identifier of each refused PUBREC. Returns false at the first message that cannot be withdrawn.
    *
    * With `isDurable`, PUBRECs wait too. Their messages may arrive in spite of a refusal, and a client that misses the
    * refusal repeats them on its next connection.
    */
-  refuse(reasonCode: number, isDurable = false): ReadonlyArray<number> {
+  refuse(reasonCode: number, isDurable: boolean, onPubrec: (packetIdentifier: number) => void): boolean {
     const { committed } = this.journal
-    const pubrecs: Array<number> = []
     for (const one of this.held) {
       if (one.neededBatch <= committed || one.type === PacketType.Pubcomp) continue
       if (isDurable && one.type === PacketType.Pubrec) continue
-      one.withdraw(this.journal)
+      if (!one.withdraw(this.journal)) return false
       one.reasonCode = reasonCode
       this.lastRefusal ??= one
-      if (one.type === PacketType.Pubrec) pubrecs.push(one.packetIdentifier)
+      if (one.type === PacketType.Pubrec) onPubrec(one.packetIdentifier)
     }
-    return pubrecs
+    return true
   }
 }

@@ -534,8 +534,8 @@ export class Incoming implements PublishHandler, RateOwner {
   }
 
   /**
-   * Sends the acks whose batches are committed. Returns false if the client has to be disconnected, because an MQTT
-   * 3 client cannot be told that the store refuses its message.
+   * Sends the acks whose batches are committed. Returns false if the client has to be disconnected, because the
+   * store fails and no refusal is possible: MQTT 3 has none, and a message that cannot be withdrawn may still arrive.
    */
   release(): boolean {
     const { gate } = this
@@ -578,11 +578,8 @@ export class Incoming implements PublishHandler, RateOwner {
 
   private refuseHeld(gate: AckGate): boolean {
     if (this.version !== 5 || this.isOfBridge) return !gate.waitsForStore
-    for (const packetIdentifier of gate.refuse(ReasonCode.QuotaExceeded, this.isDurable)) {
-      // [MQTT5-4.3.3-9] The identifier of a refused message is free again.
-      this.session.awaitingPubrel.refuse(packetIdentifier)
-    }
-    return true
+    // [MQTT5-4.3.3-9] The identifier of a refused message is free again.
+    return gate.refuse(ReasonCode.QuotaExceeded, this.isDurable, (one) => this.session.awaitingPubrel.refuse(one))
   }
 
   /** Sends PUBACK or PUBREC, at once or when the wait of its message is over and `batch` is committed. */
