@@ -119,6 +119,14 @@ export const FrameKind = {
   Response: 0xda,
   RequestCancel: 0xdb,
   RequestError: 0xdc,
+  /** StoreReplicas.ts. 0xe0 to 0xe7 */
+  ReplicaReport: 0xe0,
+  ReplicaOffer: 0xe1,
+  ReplicaAccept: 0xe2,
+  ReplicaPiece: 0xe3,
+  ReplicaAck: 0xe4,
+  ReplicaEnd: 0xe5,
+  ReplicaRelease: 0xe6,
   /** Orders to give a session away. 0x80 to 0x87 */
   OwnerOrder: 0x80,
   OwnerRefused: 0x81,

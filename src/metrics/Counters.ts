@@ -310,6 +310,10 @@ export class Counters {
   cluster_barriers_missed_total = 0
   /** Timestamps of the cluster that were more than a day ahead of this node's clock. */
   cluster_timestamps_rejected_total = 0
+  /** Snapshots of the own store that were begun for a replica. */
+  cluster_replica_snapshots_total = 0
+  /** Commits that have stopped waiting for a silent holder of the replica. */
+  cluster_replica_timeouts_total = 0
   /** Wills that were dropped because their client had connected again, or another node had published them. */
   wills_outdated_total = 0
   /** Dropped because of a failure of this node. The log names them. */

@@ -206,7 +206,11 @@ export interface StoredDelivery extends DeliveryRow {
  * Deliveries of one session. `more` says whether another page may follow. A short page need not be the last one: a page
  * ends early at `deliveryPageBytes`, and it omits damaged rows.
  */
-export type DeliveryPage = ReadonlyArray<StoredDelivery> & { readonly more?: boolean }
+export type DeliveryPage = ReadonlyArray<StoredDelivery> & {
+  readonly more?: boolean
+  /** True if one of its messages has a row of its own, which other sessions may share. */
+  readonly hasShared?: boolean
+}
 
 /** At most `limit` deliveries of one session, with a sequence above `after`. */
 export interface PageWanted {
@@ -290,6 +294,22 @@ export interface Migration {
   finish(pause: Effect.Effect<void>): Effect.Effect<void, StoreFailure>
 }
 
+/** For a batch with rows that were read from another store. */
+export interface CopiedFrom {
+  readonly highest: StoredHighest
+  /** Each message gets a row of its own, because later batches may have deliveries of it too. */
+  readonly sharesMessages: boolean
+}
+
+/** Batches as bytes, which another store of the same kind and format can commit (replication/). */
+export interface PackedBatches {
+  /** The last batch before the store was opened, if the store still has it. */
+  readonly last: Uint8Array | undefined
+  pack(changes: Changes, now: number, from?: CopiedFrom): Uint8Array
+  /** Commits all of them at once. */
+  commit(batches: ReadonlyArray<Uint8Array>): Effect.Effect<void, StoreFailure>
+}
+
 /** To read a page, pass the last key of the previous page. An empty page means the end. */
 export interface Engine {
   /** A name for the log, such as "sqlite ./data/store.sqlite". */
@@ -308,6 +328,8 @@ export interface Engine {
   readonly whenLost?: Effect.Effect<never, StoreFailure> | undefined
   /** Set if the store was opened with rows of another format. */
   readonly migration?: Migration | undefined
+  /** Set if the store can have a replica, and can be one. */
+  readonly packed?: PackedBatches | undefined
   /**
    * Finishes when the batch is as durable as configured. Only one commit may run at a time. `now` becomes
    * `committedAt`.

@@ -1,6 +1,6 @@
 // Makes a node that can join its cluster. It starts the parts that move sessions and copy state between the nodes, and
 // reads their records from the store. The first link comes up only in `connect`.
-import { Effect } from "effect"
+import { Effect, type Scope } from "effect"
 import { nextBeat } from "../../base/otp/beats.ts"
 import type { TreeNode } from "../../base/otp/Supervisor.ts"
 import type { Timed } from "../../base/otp/TimerWheel.ts"
@@ -21,8 +21,9 @@ import type { Extensions } from "../../manage/feature/Extensions.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, StoreFailure } from "../../store/Engine.ts"
 import { leaseOf } from "../../store/shared/HeldLease.ts"
-import type { HandOver, Receivers, RecordSource } from "../../store/StoredState.ts"
+import type { HandOver, Receivers } from "../../store/StoredState.ts"
 import type { Core } from "../start/startCore.ts"
+import type { DurableStore } from "../store/openStore.ts"
 import { Leaving, type StartedBroker } from "./handOver/Leaving.ts"
 import { queueHandOvers } from "./handOver/queueHandOvers.ts"
 import { replicaHandOvers } from "./handOver/replicaHandOvers.ts"
@@ -31,10 +32,12 @@ import { serveWorkers } from "./meetWorkers.ts"
 import { prepareStop } from "./prepareStop.ts"
 import { shareStreams } from "./shareStreams.ts"
 import { makeReplicas, type ReplicatedParts, startReplication } from "./startReplication.ts"
+import { startStoreReplicas } from "./startStoreReplicas.ts"
 import { startTakeover } from "./startTakeover.ts"
 
 interface NodeNeeds {
-  readonly store: RecordSource
+  readonly store: DurableStore
+  readonly isRegrouping: boolean
   readonly replicated: ReplicatedParts
   readonly extensions: Extensions
   readonly started: StartedBroker
@@ -47,14 +50,15 @@ const tickMillisFor = (peers: number): number => peers < 16 ? 100 : 200
 export const makeClusteredNode = Effect.fnUntraced(function* (
   prepared: PreparedNode,
   core: Core,
-  { extensions, replicated, started, store }: NodeNeeds
-): Effect.fn.Return<ClusteredNode, StoreFailure> {
+  { extensions, isRegrouping, replicated, started, store }: NodeNeeds
+): Effect.fn.Return<ClusteredNode, StoreFailure, Scope.Scope> {
   const { lifecycle, links, membership, routes } = prepared
   const { services, sessions } = core
   const lease = leaseOf(store.engine)
   const replicas = makeReplicas(prepared, services, replicated, sessions.bridges)
   const moves = yield* startTakeover(prepared, core, lease, replicas.retained)
-  const node: RestoredNode = { ...prepared, ...replicas, ...moves }
+  const storeReplicas = yield* startStoreReplicas(prepared, core, store, isRegrouping)
+  const node: RestoredNode = { ...prepared, ...replicas, ...moves, storeReplicas }
   const streams = yield* shareStreams(node, services, store)
   yield* startReplication(node, services, store)
   const delayed = yield* startDelayedHandOver(node, services, store.engine)

@@ -14,6 +14,7 @@ const dialMillis = 1_000
 const formerLinkMillis = 10_000
 /** The routes of a large fleet need some seconds. In ms. */
 const routesMillis = 10_000
+const replicaMillis = 1_000
 
 export const meetPeers = Effect.fnUntraced(function* (node: ClusteredNode, settings: Settings, log: EventLog) {
   const { discovery } = settings.cluster
@@ -29,6 +30,8 @@ export const meetPeers = Effect.fnUntraced(function* (node: ClusteredNode, setti
   if (isRefused()) yield* Effect.timeoutOption(until(() => !isRefused()), formerLinkMillis)
   const unknown = () => [...peers.keys()].filter((name) => !routes.knows(name))
   yield* untilNone(() => unknown().length, routesMillis)
+  // The replica of a small store is made in a moment. The first acknowledgements then have two copies too.
+  yield* Effect.timeoutOption(until(() => node.storeReplicas?.isPending !== true), replicaMillis)
   for (const name of unknown()) {
     routes.expect(name)
     log.warning(

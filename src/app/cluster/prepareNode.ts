@@ -77,7 +77,7 @@ export const prepareNode = Effect.fnUntraced(function* (
   const { key, kind, value } = storedMemberRecord({ ...node.links.self, since })
   const batch = journal.putRecord(kind, key, value)
   if (lease === undefined) node.routes.parts.replaced.start({ since, start: epoch, former: former?.epoch ?? 0 }, batch)
-  return { ...node, recordTimestamps }
+  return { ...node, recordTimestamps, since }
 })
 
 interface NodeNeeds extends VersionNeeds {
@@ -88,7 +88,7 @@ const makeParts = Effect.fnUntraced(function* (
   needs: NodeNeeds,
   lease: HeldLease | undefined,
   data: OwnData | undefined
-): Effect.fn.Return<Omit<PreparedNode, "recordTimestamps">, ClusterFailed> {
+): Effect.fn.Return<Omit<PreparedNode, "recordTimestamps" | "since">, ClusterFailed> {
   const { core, counters, log, scheduler, settings } = needs
   const { cluster, guard, lifecycle, links, membership, transport, version } = yield* makeLinksAndMembership(
     needs,

@@ -25,7 +25,8 @@ export const prepareToJoin = Effect.fnUntraced(
     made.health.finished("recovery")
     const sys = startSystemTopics(core, prepared)
     const started = new SetOnce<NodeParts>()
-    const needs = { store, replicated, extensions, started: () => started.value }
+    const { isRegrouping = false } = made.node.program
+    const needs = { store, isRegrouping, replicated, extensions, started: () => started.value }
     const clusteredNode = prepared && (yield* (yield* loadCluster).makeClusteredNode(prepared, core, needs))
     const node = withParts(made.node, {
       clusteredNode,

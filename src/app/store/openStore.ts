@@ -5,6 +5,9 @@ import { nextRound } from "../../base/otp/beats.ts"
 import type { Supervisor } from "../../base/otp/Supervisor.ts"
 import { slowdownOf, tickMillisAt } from "../../config/crowding.ts"
 import { refuseAfterOf } from "../../config/sections/store.ts"
+import { isOnNetwork } from "../../config/nodeAddresses.ts"
+import type { Settings } from "../../config/Settings.ts"
+import { RecoveryDetails } from "../../manage/cluster/ClusteredNode.ts"
 import { thisNode } from "../../metrics/Alerts.ts"
 import type { LogSink } from "../../metrics/EventLog.ts"
 import { goodNews, lostByFailure, raisedBeside } from "../../metrics/generalAlerts.ts"
@@ -16,6 +19,7 @@ import { Journal } from "../../store/Journal.ts"
 import { Losses } from "../../store/Losses.ts"
 import { isProgress } from "../../store/migration/progress.ts"
 import { openNodeEngine } from "../../store/openEngine.ts"
+import type { ReplicationLog } from "../../store/replication/ReplicationLog.ts"
 import { leaseOf } from "../../store/shared/HeldLease.ts"
 import { SpaceBudget } from "../../store/SpaceBudget.ts"
 import { budgetKind } from "../../store/StoredState.ts"
@@ -29,6 +33,8 @@ import { maxSilenceMillis, restoreClock, type StoredClock } from "./StoredClock.
 export interface DurableStore {
   /** Undefined means that nothing survives a restart. */
   readonly engine: Engine | undefined
+  /** Set if the store can have a replica. All commits go through it then. */
+  readonly replication?: ReplicationLog | undefined
   readonly journal: Journal
   readonly budget: SpaceBudget
   readonly reads: StoreReads
@@ -61,7 +67,14 @@ export const openStore = Effect.fn("openStore")(function* (
   const budget = new SpaceBudget({ maxBytes, engine, journal, counters, log })
   yield* eachRecord(engine, budgetKind, (row) => budget.restore(row) || losses.reportUndecodable(row))
   if (engine !== undefined) budget.check(journal.committed)
-  return { engine, journal, budget, reads, clock: storedClock, losses }
+  const replication = yield* openReplication(settings, engine)
+  return { engine, replication, journal, budget, reads, clock: storedClock, losses }
+})
+
+const openReplication = Effect.fnUntraced(function* (settings: Settings, engine: Engine | undefined) {
+  if (!isOnNetwork(settings) || (yield* RecoveryDetails) !== undefined) return undefined
+  const { isPacking, ReplicationLog } = yield* Effect.promise(() => import("../../store/replication/ReplicationLog.ts"))
+  return isPacking(engine) ? yield* ReplicationLog.open(engine) : undefined
 })
 
 const fieldsOf = ({ description: store }: Engine, { kind, message: reason }: StoreFailure) => ({ store, kind, reason })
@@ -137,7 +150,7 @@ export const startStoreWorkers = (
   hasDeadlines: () => boolean
 ): void => {
   const { counters, log, settings } = foundation
-  const { budget, clock, engine, journal, losses, reads } = store
+  const { budget, clock, engine, journal, losses, reads, replication } = store
   if (engine === undefined) return
   const { retryIntervalMillis } = settings.store
   const onFailure = (failure: StoreFailure) =>
@@ -163,7 +176,7 @@ export const startStoreWorkers = (
   const hasCommitted = Latch.makeUnsafe(false)
   const timers = makeTimers(foundation, store, engine, hasDeadlines)
   const children = {
-    "store": writing(journal, { commit: (changes) => clock.commit(engine, changes) }, {
+    "store": writing(journal, { commit: (changes) => clock.commit(replication ?? engine, changes) }, {
       retryMillis: retryIntervalMillis,
       times: counters.times.storeCommit,
       onSkipped: onPartSkipped,

@@ -7,6 +7,7 @@ import { type Changes, noChanges, type RecordRow } from "../../store/Engine.ts"
 import { defaultLimits } from "../../store/log/limits.ts"
 import { packBatch } from "../../store/log/packBatch.ts"
 import { unfinishedVersion } from "../../store/migration/versions.ts"
+import { endOfTerm } from "../../store/replication/records.ts"
 import { openSqliteReader } from "../../store/sqlite/openReader.ts"
 import { StoreFile } from "../../store/sqlite/StoreFile.ts"
 import { storeVersion } from "../../store/storeVersion.ts"
@@ -25,6 +26,11 @@ const recordsIn = Effect.fnUntraced(function* (file: string, kinds: ReadonlyArra
   const [damage] = [...reader.damaged, ...yield* reader.errors]
   if (damage !== undefined) return yield* Effect.die(new Error(`the store is damaged (${damage})`))
   return records
+}, Effect.scoped)
+
+/** The backlog for a replica has whole commits, with any secret that they have stored. */
+const backlogDeletions = Effect.fnUntraced(function* (file: string) {
+  return yield* endOfTerm(yield* openSqliteReader(file))
 }, Effect.scoped)
 
 const replace = (file: string, records: Records): void => {
@@ -50,6 +56,7 @@ export const removeSecrets = async (
 ): Promise<void> => {
   const records: Array<Records[number]> = []
   for (const row of Effect.runSync(recordsIn(file, kinds))) records.push({ ...row, value: await redact(row) })
+  for (const deletion of Effect.runSync(backlogDeletions(file))) records.push(deletion)
   if (records.length === 0) return
   requireRoom()
   replace(file, records)

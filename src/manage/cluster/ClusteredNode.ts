@@ -26,6 +26,7 @@ import type { ClusterRoutes } from "../../cluster/routes/ClusterRoutes.ts"
 import type { RouteBarrier } from "../../cluster/routes/RouteBarrier.ts"
 import type { ClusterReconciler } from "../../cluster/sessions/reconcile/ClusterReconciler.ts"
 import type { Takeover } from "../../cluster/sessions/Takeover.ts"
+import type { StoreReplicas } from "../../cluster/storeReplicas/StoreReplicas.ts"
 import type { ClusterSettings, NodeAddress } from "../../config/sections/cluster.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { RecordKind } from "../../store/RecordKind.ts"
@@ -100,6 +101,8 @@ export interface PreparedNode {
   readonly former: FormerRelease
   /** The guard reads them, and `records` changes them. */
   readonly recordTimestamps: Timestamps
+  /** `StoredMember.since`, which identifies the store. */
+  readonly since: number
   readonly membership: Membership
   readonly transport: ClusterTransport
   /** The router asks this for subscriptions on other nodes. */
@@ -135,6 +138,8 @@ export interface RestoredNode extends PreparedNode {
   readonly reconciler: ClusterReconciler
   readonly retained: RetainedReplica
   readonly records: RecordReplica
+  /** Undefined for a recovery broker, and if the cluster consists of the workers of one node. */
+  readonly storeReplicas: StoreReplicas | undefined
 }
 
 export interface ClusteredNode extends RestoredNode {

@@ -43,6 +43,8 @@ const quietTailBytes = 2 * 1024 * 1024
 
 export class LogStore<Wait> {
   readonly losses: LossRecorder
+  /** The last row that `open` has replayed, unless it is damaged or lacks records. The next `append` forgets it. */
+  replayed: Uint8Array | undefined
   private readonly tables: Tables<Wait>
   private readonly limits: LogLimits
   private readonly tail: Tail
@@ -74,7 +76,9 @@ export class LogStore<Wait> {
       for (const { body, key } of rows) {
         store.lastRow = key
         const damaged: Array<Uint8Array> = []
-        store.apply(body, (bytes) => damaged.push(bytes))
+        const records = store.apply(body, (bytes) => damaged.push(bytes))
+        const isWhole = damaged.length === 0 && records.every(({ operation }) => operation !== Operation.RecordInTable)
+        store.replayed = isWhole ? body : undefined
         if (damaged.length === 0) continue
         isDamaged = true
         losses.onDamage({ table: "log", key: [key], bytes: Buffer.concat(damaged), lost: damaged.flatMap(lostInLog) })
@@ -97,6 +101,7 @@ export class LogStore<Wait> {
     if (direct.length === 0 || tables.appendWith === undefined) yield* tables.append(this.lastRow + 1, seal(logged))
     else yield* tables.appendWith(this.lastRow + 1, seal(logged), direct)
     this.lastRow++
+    this.replayed = undefined
     this.appended = logged
     // Only a checkpoint deletes the records that these ones replace, so they bring it nearer too.
     this.logBytes += batch.length - Math.min(batch.length, logged.length)
@@ -206,13 +211,14 @@ export class LogStore<Wait> {
     }
   }
 
-  private apply(batch: Uint8Array, onDamage: ((bytes: Uint8Array) => void) | undefined): void {
+  private apply(batch: Uint8Array, onDamage: ((bytes: Uint8Array) => void) | undefined): ReadonlyArray<LogRecord> {
     const records = recordsIn(batch, onDamage)
     this.tail.apply(records)
     // A driver may return many rows in one buffer. The buffer of a new batch is at most twice as large as the batch.
     const bytes = Math.min(batch.buffer.byteLength, 2 * batch.length)
     this.lastBatchBytes = rowMemory + bytes + records.length * recordMemory
     this.logBytes += this.lastBatchBytes
+    return records
   }
 
   /** If the only record of a session was damaged, nobody could ever read or delete its other changes. */

@@ -120,11 +120,13 @@ const repeat = <A>(count: number, read: () => A): ReadonlyArray<A> => {
 const decodeDeliveries = (from: RecordReader, rows: RowReaders): DeliveryPage => {
   const more = from.uint8() === 1
   const deliveries: Array<StoredDelivery> = []
+  let hasShared = false
   for (let left = from.uint32(); left > 0; left--) {
     const exchange = from.varint() - 1
     let record = nextRecord(from)
     const shared = record.operation === Operation.PutMessage ? messageIn(record, smallPacket) : undefined
     if (shared !== undefined) {
+      hasShared = true
       from.offset = record.end
       record = nextRecord(from)
     }
@@ -133,7 +135,7 @@ const decodeDeliveries = (from: RecordReader, rows: RowReaders): DeliveryPage =>
     deliveries.push(stored === delivery.stored ? delivery : { ...delivery, stored })
     from.offset = record.end
   }
-  return pageOf(deliveries, more)
+  return hasShared ? Object.assign(deliveries, { more, hasShared }) : pageOf(deliveries, more)
 }
 
 const decodeRetained = (from: RecordReader, rows: RowReaders): RetainedRow => ({

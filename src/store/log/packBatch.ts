@@ -2,7 +2,7 @@
 // which they must be applied. A message comes before its deliveries.
 import { increment } from "../../base/std/collections.ts"
 import { invariant } from "../../base/std/invariant.ts"
-import type { Changes, MessageRow } from "../Engine.ts"
+import type { Changes, CopiedFrom, MessageRow } from "../Engine.ts"
 import { RecordWriter } from "../records/RecordWriter.ts"
 import { exchangeOf, filterAt, type RowWriters, rowWriters, writeMessage, writeRecord } from "../records/rows.ts"
 import { recordsIn } from "./checksums.ts"
@@ -30,15 +30,26 @@ const roomFor = ({ deliveries, deliveriesDone, deliveryStates, messages, records
 }
 
 /** Returns a view of the start of its own buffer. The records have no checksums yet. */
-export const packBatch = (changes: Changes, now: number, write: RowWriters = rowWriters): Uint8Array<ArrayBuffer> => {
+export const packBatch = (
+  changes: Changes,
+  now: number,
+  write: RowWriters = rowWriters,
+  from?: CopiedFrom
+): Uint8Array<ArrayBuffer> => {
   const to = new RecordWriter(roomFor(changes))
   const record = (operation: Operation, a: number, b: number, body: () => void): void => {
     const begun = beginRecord(to, operation, a, b)
     body()
     endRecord(to, begun)
   }
-  const highestSession = changes.sessions.reduce((highest, row) => Math.max(highest, row.session), 0)
-  const highestMessage = changes.messages.reduce((highest, row) => Math.max(highest, row.message), 0)
+  const highestSession = changes.sessions.reduce(
+    (highest, row) => Math.max(highest, row.session),
+    from?.highest.session ?? 0
+  )
+  const highestMessage = changes.messages.reduce(
+    (highest, row) => Math.max(highest, row.message),
+    from?.highest.message ?? 0
+  )
   record(Operation.Batch, highestSession, highestMessage, () => to.float64(now))
 
   for (const session of changes.sessionsEnded) record(Operation.EndSession, session, 0, noBody)
@@ -49,7 +60,8 @@ export const packBatch = (changes: Changes, now: number, write: RowWriters = row
   for (const row of changes.subscriptions) {
     record(Operation.PutSubscription, row.session, 0, () => write.subscription(to, row))
   }
-  packDeliveries(write === rowWriters ? changes : { ...changes, messages: changes.messages.map(write.message) }, to)
+  const written = write === rowWriters ? changes : { ...changes, messages: changes.messages.map(write.message) }
+  packDeliveries(written, to, from?.sharesMessages !== true)
   packRuns(Operation.SetExchanges, changes.deliveryStates, exchangeOf, to)
   packRuns(Operation.EndDeliveries, changes.deliveriesDone, undefined, to)
   for (const { digest, packetIdentifier, session } of changes.awaitingPubrel) {
@@ -80,8 +92,8 @@ export const tableRows = (changes: Changes): Writes["rows"] => {
   return [...Map.groupBy(records, ({ operation }) => operation)]
 }
 
-const packDeliveries = (changes: Changes, to: RecordWriter): void => {
-  const messages = areAllInline(changes) ? changes.messages : packSharedMessages(changes, to)
+const packDeliveries = (changes: Changes, to: RecordWriter, mayInline: boolean): void => {
+  const messages = mayInline && areAllInline(changes) ? changes.messages : packSharedMessages(changes, to, mayInline)
   changes.deliveries.forEach((row, index) => {
     const message = messages[index]
     invariant(message !== undefined, "a batch has the message of each of its deliveries")
@@ -97,13 +109,13 @@ const areAllInline = ({ deliveries, messages }: Changes): boolean =>
   )
 
 /** Returns for each delivery its own message, or the size of the shared one. */
-const packSharedMessages = ({ deliveries, messages }: Changes, to: RecordWriter) => {
+const packSharedMessages = ({ deliveries, messages }: Changes, to: RecordWriter, mayInline: boolean) => {
   const receivers = new Map<number, number>()
   for (const { message } of deliveries) increment(receivers, message)
   const packed = new Map<number, MessageRow | number>()
   for (const row of messages) {
     const count = receivers.get(row.message) ?? 0
-    if (count === 1 && row.packet.length <= inlineMaximum) packed.set(row.message, row)
+    if (mayInline && count === 1 && row.packet.length <= inlineMaximum) packed.set(row.message, row)
     else if (count > 0) {
       writeMessageRecord(to, row)
       packed.set(row.message, messageBytes(row))

@@ -6,6 +6,7 @@ import { statfsSync } from "node:fs"
 import * as path from "node:path"
 import { missingSqlite } from "../../base/platform/sqlite.ts"
 import type { LeanThread } from "../../base/platform/threads.ts"
+import { sumOf } from "../../base/std/collections.ts"
 import { errorMessage, tryOr } from "../../base/std/errors.ts"
 import { invariant } from "../../base/std/invariant.ts"
 import type { LogSink } from "../../metrics/EventLog.ts"
@@ -13,6 +14,7 @@ import {
   type Changes,
   type Engine,
   type OpenEngine,
+  type PackedBatches,
   type StoredHighest,
   type StoreFailure,
   storeFailure
@@ -23,8 +25,11 @@ import { PageReader } from "../log/PageReader.ts"
 import { LossFeed } from "../Loss.ts"
 import { EngineMigration } from "../migration/EngineMigration.ts"
 import type { MigrationProgress } from "../migration/RowMigration.ts"
-import { rowReaders } from "../records/rows.ts"
+import { RecordWriter } from "../records/RecordWriter.ts"
+import { rowReaders, rowWriters } from "../records/rows.ts"
+import { endingTerm } from "../replication/records.ts"
 import type { Space } from "../Space.ts"
+import { storeVersion } from "../storeVersion.ts"
 import type { Ask, FromWriter, OpenedStore, OpenOptions, StoreResult } from "./protocol.ts"
 import { startWriter } from "./startWriter.ts"
 
@@ -168,15 +173,27 @@ class SqliteEngine extends PageReader implements Engine {
   readonly highest: StoredHighest
   readonly losses: LossFeed
   readonly migration: EngineMigration | undefined
+  readonly packed: PackedBatches
   private readonly writer: Writer
+  private hasCommitted = false
 
-  constructor(description: string, highest: StoredHighest, writer: Writer, migration: EngineMigration | undefined) {
+  constructor(description: string, opened: OpenedStore, writer: Writer, migration: EngineMigration | undefined) {
     super((request) => writer.ask(request), () => migration?.readers ?? rowReaders)
     this.migration = migration
     this.description = description
-    this.highest = highest
+    this.highest = opened.highest
     this.writer = writer
     this.losses = writer.losses
+    this.packed = {
+      last: opened.version === storeVersion ? opened.lastBatch : undefined,
+      pack: (changes, now, from) => packBatch(changes, now, rowWriters, from),
+      commit: (batches) =>
+        Effect.suspend(() => {
+          const to = new RecordWriter(sumOf(batches, ({ length }) => length))
+          for (const batch of batches) to.raw(batch)
+          return this.append(to.written())
+        })
+    }
   }
 
   get usedBytes() {
@@ -193,13 +210,19 @@ class SqliteEngine extends PageReader implements Engine {
   }
 
   commit(changes: Changes, now: number) {
-    const commit = Effect.suspend(() => {
-      const { buffer, length } = packBatch(changes, now, this.migration?.writers)
-      return Effect.map(this.writer.ask({ _tag: "Commit", batch: buffer, length }, [buffer]), (used) => {
-        this.writer.usedBytes = Number(used)
-      })
-    })
+    const commit = Effect.flatMap(
+      this.hasCommitted ? Effect.succeed(changes) : endingTerm(this, changes),
+      (all) => this.append(packBatch(all, now, this.migration?.writers))
+    )
     return this.migration?.guarding(commit) ?? commit
+  }
+
+  /** The thread takes the buffer. */
+  private append({ buffer, length }: Uint8Array<ArrayBuffer>): Effect.Effect<void, StoreFailure> {
+    return Effect.map(this.writer.ask({ _tag: "Commit", batch: buffer, length }, [buffer]), (used) => {
+      this.hasCommitted = true
+      this.writer.usedBytes = Number(used)
+    })
   }
 
   get tidy() {
@@ -265,7 +288,7 @@ export const openSqlite = (options: SqliteOptions): OpenEngine =>
     invariant(isOpened(opened), "an open store knows its highest numbers")
     return new SqliteEngine(
       `sqlite ${options.file}`,
-      opened.highest,
+      opened,
       writer,
       yield* openMigration(writer, opened, options)
     )

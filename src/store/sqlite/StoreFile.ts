@@ -109,6 +109,11 @@ export class StoreFile {
     return this.guard.read(({ store }) => store.highest)
   }
 
+  /** A copy of the last batch before a crash. */
+  lastBatch(): Uint8Array | undefined {
+    return this.guard.read(({ store: { replayed } }) => replayed && new Uint8Array(replayed))
+  }
+
   get version(): number {
     return this.guard.read(({ statements }) => statements.pragma("user_version"))
   }

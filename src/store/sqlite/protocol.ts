@@ -45,6 +45,7 @@ export type Ask =
 export interface OpenedStore {
   readonly highest: StoredHighest
   readonly version: number
+  readonly lastBatch: Uint8Array | undefined
 }
 
 export type StoreResult = OpenedStore | MigrationProgress | ReadResult | boolean | null

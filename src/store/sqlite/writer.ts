@@ -80,7 +80,7 @@ const resultOf = (ask: Ask): StoreResult => {
     isDisplaced = false
     watchLater()
     store = open(opened)
-    return { highest: store.highest(), version: store.version }
+    return { highest: store.highest(), version: store.version, lastBatch: store.lastBatch() }
   }
   // If a new thread could not open the store after a crash, this tries again.
   if (store === undefined && opened !== undefined && ask._tag !== "Close") store = open(opened)

@@ -2,6 +2,7 @@
 import { Effect } from "effect"
 import { eachRecord, eachRetained, eachSession } from "../eachRecord.ts"
 import { type Engine, growingChanges, type StoreFailure, type StoreReader } from "../Engine.ts"
+import { backlogKind, replicationKind } from "../replication/records.ts"
 import {
   alertRecordKind,
   budgetKind,
@@ -18,6 +19,8 @@ import { provenanceKind, storedMemberKind, versionKind } from "../workers/stored
 
 const aboutTheNode = [
   storedMemberKind,
+  replicationKind,
+  backlogKind,
   provenanceKind,
   versionKind,
   watchStateKind,

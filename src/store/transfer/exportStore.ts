@@ -2,6 +2,7 @@
 import { Effect } from "effect"
 import { eachPage, eachRecordPage } from "../eachRecord.ts"
 import type { ReadableStore, StoredSession, StoreFailure, StoreReader } from "../Engine.ts"
+import { isOfReplication } from "../replication/records.ts"
 import {
   deliveryLine,
   exportVersion,
@@ -46,7 +47,7 @@ export const exportStore = Effect.fnUntraced(function* <E>(
   yield* eachPage(0, readSessions, ({ row }) => row.session, (page) => Effect.forEach(page, writeSession))
   yield* eachPage("", readRetained, ({ topic }) => topic, (page) => write(page.map(retainedLine)))
   for (const kind of yield* reader.recordKinds) {
-    yield* eachRecordPage(reader, kind, (page) => write(page.map(recordLine)))
+    if (!isOfReplication(kind)) yield* eachRecordPage(reader, kind, (page) => write(page.map(recordLine)))
   }
 })
 

@@ -1,17 +1,22 @@
 // The store of one simulated machine. A commit takes time, and a crash loses or keeps the batch that is being written.
 // All changes that still wait in the journal are lost with the process.
 import { Effect } from "effect"
+import { deserialize, serialize } from "node:v8"
 import type { Changes, Engine } from "../../../src/store/Engine.ts"
 import { openMemory } from "../../../src/store/MemoryEngine.ts"
+import type { Mark, ReplicaFiles } from "../../../src/store/replication/ReplicaFiles.ts"
 import type { World } from "./World.ts"
 
 /** The committed rows of a store, on a disk or in the shared database. */
 export class StoreContent {
   readonly engine = Effect.runSync(Effect.scoped(openMemory))
   readonly highest = { session: 0, message: 0, committedAt: 0 }
+  /** The arguments of the last commit. */
+  last: [Changes, number] | undefined
 
   write(changes: Changes, now: number) {
     const { highest } = this
+    this.last = [changes, now]
     highest.committedAt = now
     for (const { session } of changes.sessions) highest.session = Math.max(highest.session, session)
     for (const { message } of changes.messages) highest.message = Math.max(highest.message, message)
@@ -19,29 +24,73 @@ export class StoreContent {
   }
 }
 
+const pack = (changes: Changes, now: number, from?) => serialize([changes, now, from?.highest])
+
 export class Disk {
   /** Added to each access, in ms. */
   slowness = 0
   private readonly world: World
   readonly content = new StoreContent()
+  /** The replicas of other stores, by their folders. An unfinished snapshot has no mark. */
+  readonly replicas = new Map<string, { readonly content: StoreContent; mark?: Mark }>()
+  readonly setAside = new Map<string, { readonly content: StoreContent; mark?: Mark }>()
   private readonly usualMillis: number
+  private folders = 0
 
   constructor(world: World) {
     this.world = world
     this.usualMillis = world.spread(0.1, 3)
   }
 
-  open(): Engine {
-    const { content, wait } = this
+  open(content = this.content): Engine {
+    const { wait } = this
+    const slowly = (write: () => void) => Effect.flatMap(wait, () => Effect.andThen(Effect.sync(write), wait))
+    const writePacked = (batch: Uint8Array) => {
+      const [changes, now, { message = 0, session = 0 } = {}] = deserialize(batch)
+      Effect.runSync(content.write(changes, now))
+      const { highest } = content
+      Object.assign(highest, {
+        session: Math.max(highest.session, session),
+        message: Math.max(highest.message, message)
+      })
+    }
     return Object.assign(Object.create(content.engine), {
       highest: { ...content.highest },
       commit: (changes: Changes, now: number) =>
         Effect.flatMap(wait, () => Effect.flatMap(content.write(changes, now), () => wait)),
+      packed: {
+        last: content.last && pack(...content.last),
+        pack,
+        commit: (batches: ReadonlyArray<Uint8Array>) => slowly(() => batches.forEach(writePacked))
+      },
       readDeliveries: (session: number, after: number, limit: number) =>
         Effect.tap(content.engine.readDeliveries(session, after, limit), wait),
       readRecords: (kind: string, after: string, limit: number) =>
         Effect.tap(content.engine.readRecords(kind, after, limit), /^(stream|delayed)/.test(kind) ? wait : Effect.void)
     })
+  }
+
+  readonly replicaFiles: ReplicaFiles = {
+    list: Effect.sync(() => {
+      for (const [folder, { mark }] of this.replicas) if (mark === undefined) this.replicas.delete(folder)
+      return Array.from(this.replicas, ([folder, { mark }]) => ({ ...mark, folder }))
+    }),
+    create: (owner) =>
+      Effect.sync(() => {
+        const folder = `${owner}-${++this.folders}`
+        this.replicas.set(folder, { content: new StoreContent() })
+        return folder
+      }),
+    open: (folder) => Effect.sync(() => this.open(this.replicas.get(folder).content)),
+    mark: (folder, mark) => Effect.map(this.wait, () => void (this.replicas.get(folder).mark = mark)),
+    remove: (folder) => Effect.map(this.wait, () => void this.replicas.delete(folder)),
+    setAside: (folder) =>
+      Effect.sync(() => {
+        this.setAside.set(folder, this.replicas.get(folder))
+        this.replicas.delete(folder)
+      }),
+    listAside: Effect.sync(() => [...this.setAside.keys()]),
+    freeBytes: () => Infinity
   }
 
   private readonly wait = Effect.callback<void>((resume) => {

@@ -5,6 +5,7 @@ import { Broker } from "../../../src/app/Broker.ts"
 import { adoptMembers } from "../../../src/app/cluster/adoption/adoptMembers.ts"
 import { leasedStores } from "../../../src/app/cluster/adoption/leasedStores.ts"
 import { AwaitWorkers } from "../../../src/app/cluster/meetWorkers.ts"
+import { SimulatedReplicas } from "../../../src/app/cluster/startStoreReplicas.ts"
 import { decodeSettings } from "../../../src/app/settings/catalog.ts"
 import { type LoadedSettings, withoutSources } from "../../../src/config/loadSettings.ts"
 import type { Settings } from "../../../src/config/Settings.ts"
@@ -240,7 +241,7 @@ export class Machine {
     const settings = site.beforeStored ? { ...loaded, settings: site.beforeStored(loaded.settings) } : loaded.settings
     if (database === undefined || this.isAlone) {
       const engine = site.flags?.["store.durability"] === "memory" ? undefined : Effect.sync(() => this.disk.open())
-      const start = Broker.start(settings, engine)
+      const start = Effect.provideService(Broker.start(settings, engine), SimulatedReplicas, this.disk.replicaFiles)
       this.broker = yield* Effect.provideService(start, AwaitWorkers, () => this.awaitWorkers())
       return
     }

@@ -175,6 +175,7 @@ export class Leaving {
     if (!this.leftovers.every(({ kind }) => isStuck(kind))) return false
     if ((this.leftovers.length > 0 && options.force !== true) || options.mayLeave?.() === false) return true
     routes.forwarder.tellLastPositions()
+    this.node.storeReplicas?.leave()
     membership.leave()
     links.withdraw("this node leaves the cluster")
     this.node.lifecycle.state = "left"
