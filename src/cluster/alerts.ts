@@ -26,6 +26,30 @@ export const memberStopped: AlertKind = {
   isNamedByOperator: true
 }
 
+export const replicaMissing: AlertKind = {
+  name: "replica_missing",
+  severity: "warning",
+  title: "The store of a node has only one copy",
+  advice: "Bring the holder of its replica back, or give another node room on its disk: emqttd ctl cluster status",
+  manual: "docs/operate/cluster.md#check-the-replicas",
+  ends: "check",
+  delayMillis: 30_000,
+  concern: "member",
+  counters: ["cluster_replica_timeouts_total"],
+  isNamedByOperator: true
+}
+
+export const replicaKept: AlertKind = {
+  name: "replica_kept",
+  severity: "warning",
+  title: "A replica has data that no member has",
+  advice: "The broker never deletes it. Recover or delete it, as the alert says.",
+  manual: "docs/operate/cluster.md#check-the-replicas",
+  ends: "check",
+  delayMillis: 60_000,
+  concern: "member"
+}
+
 export const memberAlone: AlertKind = {
   name: "member_alone",
   severity: "error",

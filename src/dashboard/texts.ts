@@ -245,6 +245,7 @@ export const texts = {
   states: new Map([["troubled", "failing"], ["faulty", "invalid"]]),
   cluster: {
     nodes: "Nodes",
+    replica: "Replica",
     version: "Version",
     memory: "Memory",
     uptime: "Uptime",

@@ -8,6 +8,10 @@ const rowsPerPage = 1_000
 /** The blocks of streams may be large. So a page is as long as its predecessor suggests for this size. */
 const pageBytes = 4 * 1024 * 1024
 
+/** The limit for the page after one with this limit and size. */
+export const nextLimit = (limit: number, bytes: number, wantedBytes = pageBytes): number =>
+  Math.max(1, Math.min(rowsPerPage, limit * 4, Math.floor(limit * wantedBytes / (1 + bytes))))
+
 export const eachRecordPage = Effect.fnUntraced(function* <E>(
   reader: Pick<Engine, "readRecords">,
   kind: string,
@@ -18,8 +22,7 @@ export const eachRecordPage = Effect.fnUntraced(function* <E>(
     const last = page.at(-1)
     if (last === undefined) return
     after = last.key
-    const bytes = 1 + sumOf(page, ({ value }) => value.length)
-    limit = Math.max(1, Math.min(rowsPerPage, limit * 4, Math.floor(limit * pageBytes / bytes)))
+    limit = nextLimit(limit, sumOf(page, ({ value }) => value.length))
     yield* take(page)
   }
 })

@@ -1,7 +1,7 @@
 // A cluster of whole brokers in this process, over socket files. `kill` keeps the files as kill -9 would leave them,
 // and `start` with the same name uses them. The methods wait for states, not for time.
 import { Effect, Exit, Logger, Scope } from "effect"
-import { copyFileSync, existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs"
+import { copyFileSync, cpSync, existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { defaultSettings } from "../../src/app/settings/catalog.ts"
@@ -124,6 +124,9 @@ export class BrokerCluster {
     for (const file of files) {
       if (existsSync(join(node.folder, file))) copyFileSync(join(node.folder, file), join(copy, file))
     }
+    const replicas = join(node.folder, "replicas")
+    const isData = (file: string) => !/(-shm|\.lock)$/.test(file) && existsSync(file)
+    if (existsSync(replicas)) cpSync(replicas, join(copy, "replicas"), { recursive: true, filter: isData })
     this.folders.set(name, copy)
     this.nodes.delete(name)
     await node.end()

@@ -56,6 +56,7 @@ export const startStoreReplicas = Effect.fnUntraced(function* (
     forceCommit: () => journal.commits.force(),
     isEnabled: () => isEnabled,
     isMember: (name) => membership.status(name) !== undefined,
+    isRunning: (name) => links.peers.has(name) || membership.present.includes(name),
     hasStopped: (name) => membership.hasStopped(name),
     refusal: () =>
       engine === undefined

@@ -2,6 +2,7 @@
 // one operation on it at a time.
 import { Effect, Exit, Latch, Scope } from "effect"
 import { invariant } from "../../base/std/invariant.ts"
+import { eachSession } from "../../store/eachRecord.ts"
 import type { Engine, StoreFailure } from "../../store/Engine.ts"
 import { type Position, readReplication } from "../../store/replication/records.ts"
 import type { Mark, ReplicaFiles } from "../../store/replication/ReplicaFiles.ts"
@@ -20,6 +21,8 @@ export class HeldReplica {
   mark: Mark
   /** `position.commit` is 0 if the store cannot be read. */
   contents = { epoch: 0, since: 0, position: { run: 0, commit: 0 } as Position, committedAt: 0, bytes: 0 }
+  /** Undefined until `count` has ended, and after a commit. */
+  waiting: Held["waiting"]
   /** True if the store has found damaged rows since it was opened. */
   hasLostRows = false
   private readonly context: ReplicaContext
@@ -34,7 +37,7 @@ export class HeldReplica {
 
   get held(): Held {
     const { isDamaged, isSealed, owner } = this.mark
-    return { owner, ...this.contents, isSealed, isDamaged }
+    return { owner, ...this.contents, waiting: this.waiting, isSealed, isDamaged }
   }
 
   readonly open = Effect.gen({ self: this }, function* () {
@@ -68,8 +71,23 @@ export class HeldReplica {
     if (this.hasLostRows && !this.mark.isDamaged) yield* this.setMark({ isDamaged: true })
   })
 
+  /** It gives up when `isWanted` turns false, because the owner's commits would wait for a long count. */
+  count(isWanted: () => boolean): Effect.Effect<void, StoreFailure> {
+    return Effect.gen({ self: this }, function* () {
+      const [engine, waiting] = [yield* this.open, { sessions: 0, messages: 0 }]
+      const readSessions: Engine["readSessions"] = (...page) =>
+        isWanted() ? engine.readSessions(...page) : Effect.succeed([])
+      yield* eachSession({ readSessions }, ({ pending }) => {
+        waiting.sessions++
+        waiting.messages += pending
+      })
+      if (isWanted()) this.waiting = waiting
+    })
+  }
+
   commit(batches: ReadonlyArray<Uint8Array>): Effect.Effect<void, StoreFailure> {
     invariant(this.opened !== undefined && !this.mark.isSealed, "only an open replica without a seal takes commits")
+    this.waiting = undefined
     return Effect.map(this.opened.engine.packed.commit(batches), () => void this.hasCommitted.openUnsafe())
   }
 

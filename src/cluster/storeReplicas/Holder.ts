@@ -21,6 +21,7 @@ export interface HolderOptions extends ReplicaContext {
   readonly fork: (work: Effect.Effect<void>) => void
   /** The number of own stores on this disk. */
   readonly stores: number
+  readonly isRunning: (member: string) => boolean
   /** `list` has changed. */
   readonly onChange: () => void
 }
@@ -39,6 +40,8 @@ class Place {
   inflow: Inflow | undefined
   /** True while a recovery broker has the store. */
   isTaken = false
+  /** True if a count has begun since the last stream. */
+  isCounted = false
   readonly lock = Semaphore.makeUnsafe(1)
 }
 
@@ -121,6 +124,7 @@ export class Holder {
   offered(owner: string, offer: Offer, refusal: string | undefined): void {
     const place = this.placeOf(owner)
     this.ended(owner)
+    place.isCounted = false
     const inflow = place.inflow = new Inflow(offer.stream, (ack) => this.send(owner, FrameKind.ReplicaAck, ack))
     this.inStream(owner, inflow, () =>
       Effect.gen({ self: this }, function* () {
@@ -176,6 +180,12 @@ export class Holder {
   tick(now: number): void {
     for (const [owner, [kind, body]] of this.unsent) this.send(owner, kind, body)
     if (now >= this.watchAt) this.watchDisk(now)
+    for (const [owner, place] of this.places) {
+      if (place.isCounted || place.replica === undefined || this.options.isRunning(owner)) continue
+      place.isCounted = true
+      const isWanted = () => place.inflow === undefined
+      this.later(owner, () => place.replica?.mark.isSealed === false ? place.replica.count(isWanted) : Effect.void)
+    }
   }
 
   /** Replicas stop growing well before an own store would have to drop or refuse a message. */

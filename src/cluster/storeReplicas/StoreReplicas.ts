@@ -2,12 +2,13 @@
 // owner of one replica (Owner.ts) and the holder of others (Holder.ts). This file passes their frames on, and exchanges
 // the reports from which every member knows where each replica is, and whether it is current.
 import { Signal } from "../../base/std/hooks.ts"
+import { someOf } from "../../base/std/text.ts"
 import { hasMade, type History } from "../../store/replication/records.ts"
 import type { ReplicationLog } from "../../store/replication/ReplicationLog.ts"
 import { type BusPart, FrameKind, type MemberChange, type MembersListener, type Peer } from "../Bus.ts"
-import { Accept, Ack, End, type Held, Offer, Release, Report, type Status } from "./frames.ts"
+import { Accept, Ack, End, type Held, Offer, Release, type ReplicaState, Report, type Status } from "./frames.ts"
 import { Holder, type HolderOptions } from "./Holder.ts"
-import { Owner, type OwnerOptions } from "./Owner.ts"
+import { Owner, type OwnerOptions, restartMillis } from "./Owner.ts"
 
 export interface StoreReplicasOptions
   extends Omit<HolderOptions, "onChange">, Omit<OwnerOptions, "choose" | "onChange" | "replication" | "takesReplicas"> {
@@ -36,6 +37,7 @@ export interface LocatedReplica extends Held {
 
 /** A longer pause between two ticks was one of this process, and no silence of a peer. In ms. */
 const maxTickMillis = 200
+const lackMillis = 5_000
 const noHistory: History = { starts: [], commit: 0 }
 
 export class StoreReplicas implements BusPart, MembersListener {
@@ -63,7 +65,9 @@ export class StoreReplicas implements BusPart, MembersListener {
   private readonly due = new Set<string>()
   /** The peers whose present report has been answered with releases. */
   private readonly released = new Set<string>()
-  private takesReplicas = false
+  private reportedRefusal: string | undefined
+  /** When the own replica has last stopped being current. Undefined while it is current or off. */
+  private lackingSince: number | undefined
   private tickedAt = 0
 
   constructor(options: StoreReplicasOptions) {
@@ -81,6 +85,39 @@ export class StoreReplicas implements BusPart, MembersListener {
     return [own, ...this.reports]
       .flatMap(([holder, { held }]) => held.map((one) => ({ ...one, holder, currency: this.currencyOf(holder, one) })))
       .sort((one, other) => other.epoch - one.epoch || other.position.commit - one.position.commit)
+  }
+
+  /** Where the replica of a member is. The state of an absent member's replica is its `Currency`. */
+  replicaOf(member: string): { readonly holder: string; readonly state: Currency | ReplicaState } | undefined {
+    const status = this.statuses.get(member)
+    const holder = status?.state === "copying" ? status.successor || status.holder : status?.holder ?? ""
+    if (member === this.options.bus.self.name || this.reports.has(member)) {
+      return status && { holder, state: status.state }
+    }
+    const found = this.replicas.find(({ owner }) => owner === member)
+    if (found !== undefined) return { holder: found.holder, state: found.currency }
+    return status &&
+      { holder: status.holder, state: status.state === "off" ? "off" : status.holder === "" ? "none" : "absent" }
+  }
+
+  /** Why the own store has had only one copy for a while. A restart of the holder is no reason until it is overdue. */
+  get lack(): { readonly reason: string; readonly since: number; readonly isWithoutHolder: boolean } | undefined {
+    const { lackingSince: since, options: { hasStopped, now }, owner, status: { holder, state, successor } } = this
+    const isRestart = state === "absent" && hasStopped(holder)
+    if (since === undefined || now() - since < (isRestart ? restartMillis : lackMillis)) return undefined
+    const refusals = [
+      ...Array.from(owner?.failures ?? [], ([name, { reason }]) => `${name}: ${reason}`),
+      ...[...this.reports].flatMap(([name, { refusal }]) => refusal === "" ? [] : `${name}: ${refusal}`)
+    ]
+    const cause = state === "copying"
+      ? `The snapshot for ${successor || holder} is not complete yet`
+      : state === "catching_up"
+      ? `Its replica on ${holder} is behind, because that node or its link is slow`
+      : state === "absent"
+      ? `${holder} holds its replica, but takes no commits`
+      : "No other node takes its replica"
+    const reason = refusals.length === 0 ? cause : `${cause} (${someOf(refusals)})`
+    return { reason, since, isWithoutHolder: state === "none" }
   }
 
   /** True while the own replica is about to become current. */
@@ -154,7 +191,7 @@ export class StoreReplicas implements BusPart, MembersListener {
   }
 
   private makeOwner(replication: ReplicationLog): Owner {
-    const takesReplicas = (name: string) => this.reports.get(name)?.takesReplicas
+    const takesReplicas = (name: string) => this.reports.has(name) ? this.reports.get(name)?.refusal === "" : undefined
     const owner = new Owner({
       ...this.options,
       replication,
@@ -184,7 +221,7 @@ export class StoreReplicas implements BusPart, MembersListener {
         (status.epoch - known.epoch || status.serial - known.serial) > 0
       if (isLater && status.owner !== this.options.bus.self.name) this.statuses.set(status.owner, status)
     }
-    if (report.isFull) this.owner?.drop(peer, "its disk is full")
+    if (report.wantsRelease) this.owner?.drop(peer, "it has asked for that")
     this.plan()
     this.onChange.emit()
   }
@@ -193,11 +230,11 @@ export class StoreReplicas implements BusPart, MembersListener {
     if (this.isWanted) this.owner?.plan()
     else this.owner?.dropAll("cluster.replicas is false at its owner")
     this.updateStatus()
-    if (this.takesReplicas !== (this.refusal === undefined)) this.report()
+    if (this.reportedRefusal !== this.refusal) this.report()
     const { options: { bus: { self }, replication }, status: { holder, state, successor } } = this
     if (replication?.hasCommitted === false) return
-    for (const [peer, { held, isFull }] of this.reports) {
-      if (this.released.has(peer) || !(isFull || state === "current" || state === "off")) continue
+    for (const [peer, { held, wantsRelease }] of this.reports) {
+      if (this.released.has(peer) || !(wantsRelease || state === "current" || state === "off")) continue
       const isInUse = (owner: string) => owner === self.name && (peer === holder || peer === successor)
       const isOwn = ({ owner, position }: Held) =>
         owner === self.name || (replication !== undefined && hasMade(replication.history, position))
@@ -221,6 +258,8 @@ export class StoreReplicas implements BusPart, MembersListener {
       ? this.owner?.status ?? before
       : { holder: "", state: "off", isComplete: false, successor: "" } as const
     const { holder, isComplete, state, successor } = next
+    if (state === "current" || state === "off") this.lackingSince = undefined
+    else this.lackingSince ??= this.options.now()
     const isSame = state === before.state && isComplete === before.isComplete && holder === before.holder &&
       successor === before.successor
     if (isSame) return
@@ -231,14 +270,14 @@ export class StoreReplicas implements BusPart, MembersListener {
   }
 
   private report(): void {
-    this.takesReplicas = this.refusal === undefined
+    this.reportedRefusal = this.refusal
     for (const name of this.options.bus.peers.keys()) this.due.add(name)
     this.tell()
     this.onChange.emit()
   }
 
   private tell(): void {
-    const { due, holder, options: { bus, isMember }, takesReplicas } = this
+    const { due, holder, options: { bus, isEnabled, isMember }, reportedRefusal: refusal = "" } = this
     if (due.size === 0) return
     const held = holder.list()
     const hasReplica = (owner: string) => this.replicas.some((one) => one.owner === owner)
@@ -248,7 +287,7 @@ export class StoreReplicas implements BusPart, MembersListener {
       }
     }
     const statuses = [...this.statuses.values()].filter(({ owner }) => !this.reports.has(owner))
-    const body = Report.write({ statuses, held, takesReplicas, isFull: holder.isFull })
+    const body = Report.write({ statuses, held, refusal, wantsRelease: holder.isFull || !isEnabled() })
     for (const name of due) if (!bus.peers.has(name) || bus.send(name, FrameKind.ReplicaReport, body)) due.delete(name)
   }
 }

@@ -16,7 +16,7 @@ const history: Layout.Layout<History> = Layout.struct({
  * "absent": its holder does not take commits. "none": no member can hold it. "off": the store needs no replica, or
  * `cluster.replicas` is false.
  */
-export const replicaStates = ["current", "catching_up", "copying", "absent", "none", "off"] as const
+const replicaStates = ["current", "catching_up", "copying", "absent", "none", "off"] as const
 export type ReplicaState = (typeof replicaStates)[number]
 
 /** What an owner says about its replica. The one with the higher `epoch` and `serial` is the later one. */
@@ -43,6 +43,12 @@ export const Held = Layout.struct({
   position,
   committedAt: Layout.float64,
   bytes: Layout.uint64,
+  /** Counted while the owner is absent. The queues of groups, bridges and message rules count as sessions. */
+  waiting: Layout.transform(
+    Layout.list(Layout.struct({ sessions: Layout.uint64, messages: Layout.uint64 }), Layout.uint8),
+    ([counts]) => counts,
+    (counts) => counts === undefined ? [] : [counts]
+  ),
   isSealed: Layout.flag,
   isDamaged: Layout.flag
 })
@@ -53,9 +59,10 @@ export const Report = Layout.struct({
   /** Its own status, and the last one of each member to which it has no link. */
   statuses: Layout.list(Status, Layout.uint16),
   held: Layout.list(Held, Layout.uint16),
-  takesReplicas: Layout.flag,
-  /** Its own store needs the disk, so the owners should release their replicas. */
-  isFull: Layout.flag
+  /** Why it takes no replicas, for the operator. "" if it takes them. */
+  refusal: Layout.text,
+  /** The owners should release their replicas, because its disk is full or `cluster.replicas` is false. */
+  wantsRelease: Layout.flag
 })
 export type Report = Layout.Type<typeof Report>
 

@@ -1,5 +1,6 @@
 // The nodes of the broker. Without a cluster, only the search of the settings leads here.
-import type { ClusterStatus } from "../../manage/cluster/api.ts"
+import type { ClusterMember, ClusterStatus } from "../../manage/cluster/api.ts"
+import { replicaText } from "../../manage/cluster/replicaText.ts"
 import type { JointStatus } from "../../manage/node/api.ts"
 import { bytesText, spanText } from "../format/numbers.ts"
 import { isInUse, optionalFeatures, settingsBelow } from "../state/inUse.ts"
@@ -11,6 +12,7 @@ import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { Command, ctl } from "../widgets/Copy.tsx"
 import { circle } from "../widgets/Icon.tsx"
+import { Badge } from "../widgets/notices.tsx"
 import { Table } from "../widgets/Table.tsx"
 import { Paragraph } from "../widgets/Text.tsx"
 
@@ -29,6 +31,8 @@ const Cluster = () => (
     </Card>
   </>
 )
+
+const hasReplica = ({ replica }: ClusterMember) => replica !== undefined && replica.state !== "off"
 
 const Nodes = () => {
   const response = useLive<JointStatus>("status")
@@ -59,6 +63,13 @@ const Nodes = () => {
               member
                 ? <State state={member.status} reason={member.link_fault} since={member.since} />
                 : <State state="running" />
+          },
+          cluster?.members.some(hasReplica) === true && {
+            title: t.replica,
+            cell: ({ member }) =>
+              member && hasReplica(member) && (
+                <Badge tone={member.replica?.state === "current" ? "good" : "warn"}>{replicaText(member)}</Badge>
+              )
           },
           {
             title: t.version,
@@ -98,6 +109,7 @@ optionalFeatures.add({
   name: "cluster",
   signs: [settingsBelow("cluster"), { path: "status", isIn: ({ nodes }: JointStatus) => nodes !== undefined }],
   settings: /^cluster\.|^node\.(?:name|workers?)$/,
-  alertKinds: /^(?:cluster|member|forward|outbox)_|_differ$|^(?:link_refused|session_replaced|watch_incomplete)$/,
+  alertKinds:
+    /^(?:cluster|member|forward|outbox|replica)_|_differ$|^(?:link_refused|session_replaced|watch_incomplete)$/,
   link: { words: /cluster|\bnodes?$/i, text: t.add, open: () => go("cluster") }
 }, 20)

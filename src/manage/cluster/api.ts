@@ -36,7 +36,16 @@ export const ClusterMember = Schema.Struct({
   routes: Schema.Int,
   routes_digest: Schema.String,
   /** The node that serves the store of this failed member. The other fields then describe its recovery broker. */
-  stand_in_on: Schema.optionalKey(Schema.String)
+  stand_in_on: Schema.optionalKey(Schema.String),
+  /**
+   * The replica of the member's store. Only "current" means that the store has two copies. "absent": the holder takes no
+   * commits. "none": no member takes the replica. "off": the store needs none, or `cluster.replicas` is false. The
+   * replica of a member without a link can also be "behind", or "unproven" if no running member knows.
+   */
+  replica: Schema.optionalKey(Schema.Struct({
+    holder: Schema.String,
+    state: Schema.Literals(["current", "catching_up", "copying", "absent", "none", "off", "behind", "unproven"])
+  }))
 })
 
 export const ClusterStatus = Schema.Struct({

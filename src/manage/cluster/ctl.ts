@@ -12,6 +12,7 @@ import type { ApiCall } from "../ctl/NodeClient.ts"
 import { ask, askAndPrint, inHelp, nodeClient, print, printsJson, type Target } from "../ctl/subcommand.ts"
 import type { ClusterStatus, KindOutcome, MembersRemoved } from "./api.ts"
 import type { InviteRequest } from "./inviteMessages.ts"
+import { replicaText } from "./replicaText.ts"
 
 const pollMillis = 100
 /** The recovery of a large store takes minutes. */
@@ -159,7 +160,7 @@ const statusLines = (status: ClusterStatus, workers: ReadonlyArray<ClusterStatus
   ]),
   "",
   ...aligned([
-    ["MEMBER", "STATUS", "SINCE", "LINK", "SINCE", "ADDRESS", "PROGRAM", "UNACKNOWLEDGED", "QUEUED"],
+    ["MEMBER", "STATUS", "SINCE", "LINK", "SINCE", "ADDRESS", "PROGRAM", "UNACKNOWLEDGED", "QUEUED", "REPLICA"],
     ...status.members.map((member) => [
       plain(member.name),
       member.stand_in_on === undefined ? member.status : `stand-in on ${plain(member.stand_in_on)}`,
@@ -169,7 +170,8 @@ const statusLines = (status: ClusterStatus, workers: ReadonlyArray<ClusterStatus
       plain(member.address),
       member.program === "" ? "-" : plain(member.program),
       String(member.owed_messages),
-      `${member.queued_bytes} bytes`
+      `${member.queued_bytes} bytes`,
+      plain(replicaText(member))
     ])
   ]),
   ...differenceLines(status)

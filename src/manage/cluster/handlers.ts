@@ -136,6 +136,10 @@ export const clusterStatus = (
     const host = leaseOf(engine)?.watch.row(name)?.host ?? ""
     return host === "" ? {} : { stand_in_on: host }
   }
+  const replicaOf = (name: string) => {
+    const replica = clusteredNode.storeReplicas?.replicaOf(name)
+    return replica && { replica }
+  }
   const linked = new Set([...links.peers.keys()].map((name) => table.get(name)?.address))
   return {
     cluster: settings.name,
@@ -151,7 +155,11 @@ export const clusterStatus = (
     members: [...table.members.values()]
       .filter(({ name, status }) => status !== "left" || name === self)
       .sort((one, other) => ascending(one.name, other.name))
-      .map((member) => ({ ...memberOf(member, links, self, routes, toSystemTime), ...recoveryOf(member.name) })),
+      .map((member) => ({
+        ...memberOf(member, links, self, routes, toSystemTime),
+        ...recoveryOf(member.name),
+        ...replicaOf(member.name)
+      })),
     ownership: takeover.ownership.name,
     configured_ownership: settings.ownership,
     sessions: {

@@ -1,6 +1,7 @@
 // The checks of the core.
 import { checks as ofClients } from "../clients/checks.ts"
 import { makeChecks as ofCluster } from "../cluster/checks.ts"
+import { replicaChecks } from "../cluster/replicaChecks.ts"
 import { checks as ofSettings } from "../config/checks.ts"
 import { checks as ofListeners } from "../listeners/checks.ts"
 import { checks as ofNode } from "../node/checks.ts"
@@ -15,6 +16,7 @@ export const alertChecks = (): ReadonlyArray<AlertCheck<NodeParts>> => [
   ...ofClients, // The next checks read its result.
   ...ofListeners,
   ...ofCluster(),
+  ...replicaChecks,
   ...ofSettings,
   ...ofSessions
 ]

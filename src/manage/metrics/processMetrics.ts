@@ -57,6 +57,7 @@ export const processMetrics = (broker: Needs) => {
         ...broker.services.ledger.traffic.recorder.value?.metrics() ?? [],
         ...storeGauges(broker),
         clusterGauge(broker),
+        replicaGauge(broker),
         skewGauge(broker),
         ...broker.extensions.metrics(),
         gauge("open_files", "Files and sockets that the process has open.", files ?? []),
@@ -178,6 +179,16 @@ const clusterGauge = ({ clusteredNode }: Parts<"clusteredNode">): Family => {
     "Members of the cluster as this node sees them. Each worker is a member.",
     [[{ state: "running" }, clusteredNode === undefined ? 1 : running], [{ state: "stopped" }, stopped]],
     "same"
+  )
+}
+
+const replicaGauge = ({ clusteredNode: node }: Parts<"clusteredNode">): Family => {
+  const { holder = "", state = "off" } = node?.storeReplicas?.replicaOf(node.membership.self) ?? {}
+  return gauge(
+    "cluster_replica_current",
+    "1 if the holder has a current replica of this member's store, and 0 if the store has only one copy.",
+    state === "off" ? [] : [[{ holder }, Number(state === "current")]],
+    "each"
   )
 }
 

@@ -3,9 +3,9 @@
 // Invariant: it has every commit after `after`: first the stored ones, and then the recent ones.
 import { Effect } from "effect"
 import { sumOf } from "../../base/std/collections.ts"
-import type { Changes, Engine, StoreFailure } from "../Engine.ts"
+import { nextLimit } from "../eachRecord.ts"
+import { type Changes, deliveryPageBytes, type Engine, type StoreFailure } from "../Engine.ts"
 import { headroomOf, highWatermarkOf } from "../Space.ts"
-import { PageSize } from "./PageSize.ts"
 import { backlogKind, backlogRecord, slotDeletions, slotKey, type StoredBacklog } from "./records.ts"
 
 export interface NumberedBatch {
@@ -24,7 +24,7 @@ export class Backlog {
   private readonly engine: Pick<Engine, "readRecords" | "space" | "usedBytes">
   private stored: Omit<StoredBacklog, "after">
   private recent: ReadonlyArray<NumberedBatch>
-  private readonly page = new PageSize()
+  private pageLimit = 1
 
   /** `newest` is the store's last commit, and `bytes` are its batch if the store still knows it. */
   constructor(engine: Backlog["engine"], stored: StoredBacklog, newest: number, bytes: Uint8Array | undefined) {
@@ -81,13 +81,13 @@ export class Backlog {
 
   /** The next batches. The result is empty if they are gone or damaged. */
   read(after: number): Effect.Effect<ReadonlyArray<NumberedBatch>, StoreFailure> {
-    const { page, stored: { last, next } } = this
+    const { last, next } = this.stored
     if (after < this.after) return Effect.succeed([])
     if (after >= last) return Effect.succeed(this.recent.filter(({ commit }) => commit > after))
     const first = next - (last - after)
-    const rows = this.engine.readRecords(backlogKind, slotKey(first - 1), Math.min(page.rows, last - after))
+    const rows = this.engine.readRecords(backlogKind, slotKey(first - 1), Math.min(this.pageLimit, last - after))
     return Effect.map(rows, (found) => {
-      page.adapt(sumOf(found, ({ value }) => value.length))
+      this.pageLimit = nextLimit(this.pageLimit, sumOf(found, ({ value }) => value.length), deliveryPageBytes)
       return found.filter(({ key }, index) => key === slotKey(first + index))
         .map(({ value }, index) => ({ commit: after + 1 + index, bytes: value }))
     })

@@ -4,9 +4,11 @@
 // Invariant: the batches so far make the store at its present position, as far as the pages have come.
 import { Effect } from "effect"
 import { sumOf } from "../../base/std/collections.ts"
+import { nextLimit } from "../eachRecord.ts"
 import {
   type Changes,
   type DeliveryPage,
+  deliveryPageBytes,
   type GrowingChanges,
   growingChanges,
   hasMore,
@@ -16,7 +18,6 @@ import {
   type StoredSession,
   type StoreFailure
 } from "../Engine.ts"
-import { PageSize } from "./PageSize.ts"
 import { isOfReplication, positionRecord } from "./records.ts"
 import type { ReplicationLog } from "./ReplicationLog.ts"
 
@@ -73,7 +74,7 @@ export class Snapshot {
     const sessions = isInQueue ? [] : yield* engine.readSessions(this.session, sessionsOfAPage)
     if (!isInQueue && sessions.length === 0) {
       this.session = Infinity
-      this.step = () => this.copyRetained("", new PageSize())
+      this.step = () => this.copyRetained("", 1)
       return this.pack({})
     }
     const wanted = isInQueue
@@ -110,28 +111,28 @@ export class Snapshot {
       Effect.map(engine.readDeliveries(first.session, first.after, first.limit), (page) => [page])
   }
 
-  private copyRetained(after: string, size: PageSize): Step {
-    return Effect.flatMap(this.log.engine.readRetained(after, size.rows), (retained) => {
+  private copyRetained(after: string, limit: number): Step {
+    return Effect.flatMap(this.log.engine.readRetained(after, limit), (retained) => {
       const last = retained.at(-1)
       // A kind that appears later has only records that `follow` has passed on.
       if (last === undefined) return Effect.flatMap(this.log.engine.recordKinds, (kinds) => this.copyKinds(kinds))
-      size.adapt(sumOf(retained, ({ message }) => message.packet.length))
-      this.step = () => this.copyRetained(last.topic, size)
+      const bytes = sumOf(retained, ({ message }) => message.packet.length)
+      this.step = () => this.copyRetained(last.topic, nextLimit(limit, bytes, deliveryPageBytes))
       return Effect.succeed(this.pack({ retained }))
     })
   }
 
-  private copyKinds(kinds: ReadonlyArray<string>, after = "", size = new PageSize()): Step {
+  private copyKinds(kinds: ReadonlyArray<string>, after = "", limit = 1): Step {
     const [kind, ...others] = kinds.filter((one) => !isOfReplication(one))
     if (kind === undefined) {
       this.isComplete = true
       return Effect.succeed(this.pack({ records: [positionRecord(this.log.position, this.log.highest.committedAt)] }))
     }
-    return Effect.flatMap(this.log.engine.readRecords(kind, after, size.rows), (records) => {
+    return Effect.flatMap(this.log.engine.readRecords(kind, after, limit), (records) => {
       const last = records.at(-1)
       if (last === undefined) return this.copyKinds(others)
-      size.adapt(sumOf(records, ({ value }) => value.length))
-      this.step = () => this.copyKinds(kinds, last.key, size)
+      const bytes = sumOf(records, ({ value }) => value.length)
+      this.step = () => this.copyKinds(kinds, last.key, nextLimit(limit, bytes, deliveryPageBytes))
       return Effect.succeed(this.pack({ records }))
     })
   }
