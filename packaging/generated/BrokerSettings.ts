@@ -1619,6 +1619,8 @@ export interface BrokerSettings {
     readonly ca?: string | undefined
     /** What happens while this node can reach no more than half of the nodes: "serve" (it continues, and synchronises later) or "refuse" (it accepts no new clients, and no changes of stored settings, users or access rules). The workers of a node count as one. */
     readonly minority?: "serve" | "refuse" | undefined
+    /** Keeps a synchronous replica of each SQLite store on another node, so that the loss of a machine costs no acknowledged message and no session. With false, the replica of this node is deleted, and it holds none. */
+    readonly replicas?: boolean | undefined
     /** How long a dead member is remembered, with the messages that wait for it. "1m" to "3650d". The workers of a node never forget each other. */
     readonly forget_after?: string | 0 | undefined
     /** Who decides which node has a session. "gossip": the nodes agree among themselves. "database": PostgreSQL decides, so a client keeps its session when its node is lost. All nodes then use the same store.url (docs/reference/cluster.md). */

@@ -15,6 +15,7 @@ const labels: ReadonlyArray<readonly [RegExp, string]> = [
   [/^connections(_limit)?$/, "listener"],
   [/^(certificate|acme)_expiry/, "setting,of"],
   [/^cluster_nodes/, "state"],
+  [/^cluster_replica_current/, "holder"],
   [/^authentication_seconds/, "authenticator"],
   [/^bridge_/, "bridge"],
   [/^kafka_source_/, "source"],

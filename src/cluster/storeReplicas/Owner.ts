@@ -16,6 +16,7 @@ export interface OwnerOptions extends Omit<FollowerContext, "nextStream" | "onFa
   readonly choose: (without: ReadonlySet<string>) => string | undefined
   /** Undefined if that member has no link, or has not reported yet. */
   readonly takesReplicas: (name: string) => boolean | undefined
+  readonly isMember: (name: string) => boolean
   readonly hasStopped: (name: string) => boolean
   readonly forceCommit: () => void
 }
@@ -125,6 +126,9 @@ export class Owner implements Followers {
   tick(millis: number): void {
     for (const follower of this.followers) follower.tick(millis, this.isHeldUpBy(follower))
     this.betterMillis += millis
+    // It has left while this member was down.
+    const { absentMillis = 0, name = "" } = this.holder ?? {}
+    if (absentMillis >= crashMillis && !this.options.isMember(name)) this.drop(name, "it is no member")
     if (this.options.replication.wantsCommit) this.options.forceCommit()
   }
 

@@ -20,7 +20,6 @@ export interface StoreReplicasOptions
   readonly isEnabled: () => boolean
   /** The reason if this member holds no further replicas. */
   readonly refusal: () => string | undefined
-  readonly isMember: (name: string) => boolean
   readonly choose: (candidates: ReadonlyArray<string>) => string | undefined
 }
 
@@ -221,12 +220,14 @@ export class StoreReplicas implements BusPart, MembersListener {
         (status.epoch - known.epoch || status.serial - known.serial) > 0
       if (isLater && status.owner !== this.options.bus.self.name) this.statuses.set(status.owner, status)
     }
-    if (report.wantsRelease) this.owner?.drop(peer, "it has asked for that")
     this.plan()
     this.onChange.emit()
   }
 
   private plan(): void {
+    for (const [peer, { wantsRelease }] of this.reports) {
+      if (wantsRelease) this.owner?.drop(peer, "it has asked for that")
+    }
     if (this.isWanted) this.owner?.plan()
     else this.owner?.dropAll("cluster.replicas is false at its owner")
     this.updateStatus()

@@ -15,6 +15,7 @@ import { thisNode } from "../../metrics/Alerts.ts"
 import { readOtherNodes, readStoredMember } from "../../store/workers/storedMember.ts"
 import type { AlertCheck } from "../health/AlertCheck.ts"
 import { nodeName, type Parts } from "../server/NodeParts.ts"
+import { withReplica } from "./replicaChecks.ts"
 import { fillVacancies, openVacancies, vacancyKind } from "./Vacancy.ts"
 
 const dayMillis = 86_400_000
@@ -88,7 +89,11 @@ const ofMembers: AlertCheck<Parts<"builtIn" | "clusteredNode" | "services">> = {
       yield {
         kind: membership.hasStopped(name) || stopped.has(name) ? memberStopped : memberDown,
         subject: name,
-        message: `The link is down: ${(target?.lastReason || target?.lostBecause) ?? ""}`,
+        message: withReplica(
+          clusteredNode,
+          name,
+          `The link is down: ${(target?.lastReason || target?.lostBecause) ?? ""}`
+        ),
         since: target?.lostAt || since
       }
     }

@@ -22,10 +22,10 @@ const describe = ({ bytes, currency, holder, owner, waiting }: LocatedReplica): 
     `If the node is gone for good, recover that with: emqttd ctl cluster remove ${owner}`
 }
 
-/** For the alert about an absent member. It is "", or begins a new line of thought with a space. */
-export const replicaAdvice = ({ storeReplicas }: ClusteredNode, member: string): string => {
+/** Adds to the message about an absent member. */
+export const withReplica = ({ storeReplicas }: ClusteredNode, member: string, message: string): string => {
   const replica = storeReplicas?.replicas.find(({ owner }) => owner === member)
-  return replica === undefined ? "" : ` ${describe(replica)}`
+  return replica === undefined ? message : `${message}. ${describe(replica)}`
 }
 
 const ofOwnReplica: AlertCheck<Parts<"clusteredNode">> = {

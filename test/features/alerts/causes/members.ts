@@ -9,7 +9,9 @@ import {
   memberAlone,
   memberBehind,
   memberDown,
-  memberStopped
+  memberStopped,
+  replicaKept,
+  replicaMissing
 } from "../../../../src/cluster/alerts.ts"
 import { settingsDiffer } from "../../../../src/manage/config/alerts.ts"
 import { watchIncomplete } from "../../../../src/features/devices/watches/alerts.ts"
@@ -50,6 +52,9 @@ const startPair = async ({ start, startOther }: Scene, toml = "") => {
   return { a, b, restart: () => startOther(() => member("b", "a")(b.broker.currentSettings)) }
 }
 
+const replicated = ({ broker }: InnerBroker, name: string) =>
+  eventually("the replica is current", () => broker.clusteredNode.storeReplicas.replicaOf(name)?.state === "current")
+
 export const causes: ReadonlyArray<Cause> = [{
   kind: memberDown,
   cause: async (scene) => {
@@ -66,6 +71,29 @@ export const causes: ReadonlyArray<Cause> = [{
     await Effect.runPromise(b.broker.shutdown)
     await b.end()
     return { subject: "b@t", message: /^The link is down: /, end: restart }
+  }
+}, {
+  kind: replicaMissing,
+  cause: async (scene) => {
+    const { a, b, restart } = await startPair(scene)
+    await replicated(a, "a@t")
+    Object.assign(b.broker.clusteredNode?.membership ?? {}, { goAway: () => {} })
+    await b.end()
+    await eventually("the link is down", () => a.broker.clusteredNode.links.peers.size === 0)
+    await scene.pass(6_000)
+    return { subject: "a@t", message: /^b@t holds its replica, but takes no commits\./, end: restart }
+  }
+}, {
+  kind: replicaKept,
+  cause: async (scene) => {
+    const { a, b } = await startPair(scene)
+    await replicated(a, "b@t")
+    await b.end()
+    const { holder } = a.broker.clusteredNode.storeReplicas
+    await Effect.runPromise(holder.setAside("b@t"))
+    const [folder] = await Effect.runPromise(holder.listAside)
+    await scene.pass(60_000)
+    return { subject: folder, message: /store export --data /, end: () => rmSync(folder, { recursive: true }) }
   }
 }, {
   kind: memberAlone,
