@@ -1465,11 +1465,11 @@ export interface BrokerSettings {
     readonly metric_tenants?: number | undefined
   } | undefined
   readonly store?: {
-    /** Where the broker stores sessions, messages, users and settings: "sqlite" (a file in node.data_dir), "postgres" (the database at store.url) or "memory" (nothing survives a restart). */
+    /** Where the broker stores sessions, messages, users and settings: "sqlite" (a file in node.data_dir), "postgres" (the database at store.url) or "memory" (nothing survives a restart). If store.url is set, the default is "postgres", unless the data directory has a SQLite store. */
     readonly engine?: "sqlite" | "postgres" | "memory" | undefined
     /** Which failures an acknowledged message survives. With "fsync" it survives a power failure. With "process" it survives a crash of the broker, but a power failure can lose it. With "memory" the broker writes nothing to disk. */
     readonly durability?: "fsync" | "process" | "memory" | undefined
-    /** The address of the PostgreSQL database: "postgres://user:password@host:5432/database?schema=emqttd". It applies if store.engine is "postgres". Each node needs its own schema, whose name has letters, digits and _ (default "emqttd"). The broker creates the schema at the first start, unless an administrator has created it (docs/reference/store.md). With cluster.ownership = "database", give all nodes the same address without a schema. With "one:5432,two:5432" as the host, the broker uses the server that is the primary. This setting does not appear in logs or dumps. */
+    /** The address of the PostgreSQL database: "postgres://user:password@host:5432/database". Give all nodes of a cluster the same address. The broker creates its schemas at the first start. Separate brokers in one database each need their own "?schema=name", with letters, digits and _ (docs/reference/store.md). With "one:5432,two:5432" as the host, the broker uses the server that is the primary. This setting does not appear in logs or dumps. */
     readonly url?: string | undefined
     /** A PEM file with the CA that signed the certificate of that server. The connection must then be encrypted. "" = sslmode and sslrootcert in url decide (docs/reference/databases.md). */
     readonly ca?: string | undefined
@@ -1623,9 +1623,9 @@ export interface BrokerSettings {
     readonly replicas?: boolean | undefined
     /** How long a dead member is remembered, with the messages that wait for it. "1m" to "3650d". The workers of a node never forget each other. */
     readonly forget_after?: string | 0 | undefined
-    /** Who decides which node has a session. "gossip": the nodes agree among themselves. "database": PostgreSQL decides, so a client keeps its session when its node is lost. All nodes then use the same store.url (docs/reference/cluster.md). */
-    readonly ownership?: "gossip" | "database" | undefined
-    /** When a member has been dead for this time, another member takes over its sessions and messages. Only with store.engine = "postgres". The stores must be schemas of one database (docs/reference/cluster.md). "0s" to "3650d", or "never". Keep it below forget_after. With ownership = "database", the lease decides instead of this time, and only "never" has an effect. */
+    /** Who decides which node has a session. With "auto", PostgreSQL decides as soon as all nodes have their stores in one database, and otherwise the nodes agree by gossip (docs/reference/cluster.md). "gossip" keeps a node out of the shared tables. "database" adds it to them, even if it has no peers or does not know their members. */
+    readonly ownership?: "auto" | "gossip" | "database" | undefined
+    /** When a member has been dead for this time, another member takes over its sessions and messages. "0s" to "3650d", or "never". It applies only to stores in PostgreSQL while gossip still decides about sessions. Once the database decides, a lost lease starts the adoption, and only "never" has an effect (docs/reference/cluster.md). */
     readonly adopt_after?: string | 0 | undefined
     /** Limit of members, dead ones included, 2 to 10,000. A further node is rejected. */
     readonly max_members?: number | undefined
@@ -1649,7 +1649,7 @@ export interface BrokerSettings {
     readonly takeover_timeout?: string | 0 | undefined
     /** After SIGTERM and the end of its connections, a node stays in the cluster for at most this time. So its sessions can move to the nodes to which their clients reconnect. It ends earlier if all have moved. "0s" to "5m". */
     readonly drain_timeout?: string | 0 | undefined
-    /** How long the clients of a stopped node wait for their sessions. While a node is stopped, a client whose session is on it gets "server unavailable" from the other nodes. After this time the client gets a new session. "0s" to "1d"; "0s" = a new session at once. Only with ownership = "gossip". The workers of a node wait for each other's sessions without a time limit. At the start, they keep their listeners closed for up to this time while one reads its store. */
+    /** How long the clients of a stopped node wait for their sessions. While a node is stopped, a client whose session is on it gets "server unavailable" from the other nodes. After this time the client gets a new session. "0s" to "1d"; "0s" = a new session at once. Only while gossip decides about sessions. The workers of a node wait for each other's sessions without a time limit. At the start, they keep their listeners closed for up to this time while one reads its store. */
     readonly restart_timeout?: string | 0 | undefined
     /** Whether the clients of a node that has crashed or is cut off wait for their sessions. "auto" = for 30 s, or until another node has adopted its store in PostgreSQL. true = for restart_timeout. false = a new session at once. */
     readonly wait_after_crash?: "auto" | true | false | undefined

@@ -6,7 +6,7 @@ import { keepMembership, type KeptMembership } from "../config/KeptMembership.ts
 import { type LoadedSettings, withMembership, withSources } from "../config/loadSettings.ts"
 import { hasToken } from "../config/nodeAddresses.ts"
 import { adminSocketPath, claimAdminSocket } from "../manage/server/socket.ts"
-import { fitStores } from "./workers/fitStoresToWorkers.ts"
+import { fitStores, needsFitting } from "./workers/fitStoresToWorkers.ts"
 
 const offNetwork = {
   tree: { cluster: { listen: "", advertise: "", discovery: "", peers: [] } },
@@ -24,7 +24,7 @@ export const prepareMembership = Effect.fnUntraced(function* (loaded: LoadedSett
   const member: KeptMembership = { ...kept, state: "member" }
   const next = yield* withMembership(loaded, member)
   // Workers can change their names only while no other node knows them.
-  yield* fitStores(yield* withSources(next, [...next.sources, offNetwork]))
+  if (yield* needsFitting(next.settings)) yield* fitStores(yield* withSources(next, [...next.sources, offNetwork]))
   yield* onDisk(dataDir, () => keepMembership(dataDir, member))
   return next
 })

@@ -17,9 +17,11 @@ import { hasSecret, hasToken } from "../config/nodeAddresses.ts"
 import { isClustered } from "../config/sections/cluster.ts"
 import type { Settings } from "../config/Settings.ts"
 import type { FileError } from "../config/SettingsDeclaration.ts"
+import { firstMember } from "../config/workerSettings.ts"
 import { accessErrors, certificateErrors, checkFeatures, featureErrors } from "../manage/config/stored/fileErrors.ts"
 import { addressErrors } from "../manage/config/stored/nodeErrors.ts"
 import { inspectAdminSocket } from "../manage/server/socket.ts"
+import { gossipWarning, ownershipOf } from "../store/openEngine.ts"
 import { keepsNothing, openIfStored } from "../store/workers/workerStores.ts"
 import { runtimeErrors } from "./checkRuntime.ts"
 
@@ -27,19 +29,21 @@ const linesOf = <A, R>(checked: Effect.Effect<A, { readonly message: string }, R
   Effect.match(checked, { onFailure: ({ message }) => [`emqttd: ${message}`], onSuccess: () => [] })
 
 /** The broker repairs a damaged store, and a database that does not respond now may do so at the start. */
-const storeErrors = (settings: Settings) => {
+const storeErrors = Effect.fnUntraced(function* (settings: Settings, onWarning: (line: string) => void) {
   const { ca, engine } = settings.store
-  if (keepsNothing(settings)) return Effect.succeed([])
+  if (keepsNothing(settings)) return []
   if (engine === "sqlite") {
     const opened = Effect.scoped(openIfStored(settings))
-    return linesOf(Effect.catchIf(opened, ({ kind }) => kind === "locked" || kind === "full", () => Effect.void))
+    return yield* linesOf(Effect.catchIf(opened, ({ kind }) => kind === "locked" || kind === "full", () => Effect.void))
   }
   const files = [{ key: "store.ca", file: ca }, ...databaseFiles(settings).filter(({ key }) => key === "store.url")]
-  return Effect.succeed(
-    files.filter(({ file }) => file !== "" && !existsSync(file))
-      .map(({ file, key }) => `emqttd: ${key}: ${file} does not exist`)
-  )
-}
+  const missing = files.filter(({ file }) => file !== "" && !existsSync(file))
+  if (missing.length > 0) return missing.map(({ file, key }) => `emqttd: ${key}: ${file} does not exist`)
+  // checkUpgrade.ts warns of a database that cannot be read.
+  const choice = yield* Effect.orElseSucceed(ownershipOf(firstMember(settings)), () => undefined)
+  if (choice?._tag === "Apart" && choice.reason !== undefined) onWarning(gossipWarning(choice.reason))
+  return choice?._tag === "Refused" ? [`emqttd: store.url: ${choice.reason}`] : []
+})
 
 const clusterErrors = Effect.fnUntraced(function* ({ membership, settings: { cluster } }: LoadedSettings) {
   const isInvited = hasToken(cluster) && !hasSecret(cluster) && membership?.kept === undefined
@@ -62,7 +66,9 @@ export const startErrors = Effect.fnUntraced(function* (loaded: LoadedSettings, 
   return [
     ...runtimeErrors(loaded),
     ...ofDirectory,
-    ...ofDirectory.length > 0 ? [] : [...yield* linesOf(inspectAdminSocket(settings)), ...yield* storeErrors(settings)],
+    ...ofDirectory.length > 0
+      ? []
+      : [...yield* linesOf(inspectAdminSocket(settings)), ...yield* storeErrors(settings, onWarning)],
     ...(yield* accessErrors(settings, onWarning)).map(({ message }) => message),
     ...(yield* certificateErrors(settings)).map(({ message }) => `emqttd: ${message}`),
     ...(yield* tlsFindings(settings)).filter(({ level }) => level === "error")

@@ -13,7 +13,8 @@ import { decodeSettings } from "./decodeSettings.ts"
 import { hasSecret, isEverywhere, reachableAddresses } from "./nodeAddresses.ts"
 import { cluster as clusterSection, isClustered, nodeAddressOf } from "./sections/cluster.ts"
 import { nodeDefaults } from "./sections/node.ts"
-import { fileSource, type SettingsSource, valueAt } from "./SettingsSource.ts"
+import { fileSource, type SettingsSource } from "./SettingsSource.ts"
+import { dataDirIn, engineSources } from "./storeEngine.ts"
 
 export const KeptPeer = Schema.Struct({ name: Schema.String, address: Schema.String })
 export type KeptPeer = typeof KeptPeer.Type
@@ -74,8 +75,7 @@ export const findMembership = (
   catalog: Catalog,
   given: ReadonlyArray<SettingsSource>
 ): Result.Result<MembershipSources, string> => {
-  const named = given.map(({ tree }) => valueAt(tree, ["node", "data_dir"])).findLast((value) => value !== undefined)
-  const dataDir = typeof named === "string" ? named : nodeDefaults.dataDir
+  const dataDir = dataDirIn(given)
   return Result.try({
     try: () => ({ catalog, given, kept: readMembership(dataDir) }),
     catch: (error) =>
@@ -85,10 +85,16 @@ export const findMembership = (
 }
 
 /** Returns all sources of a node's settings. Later ones take precedence. */
-export const allSources = ({ catalog, given, kept }: MembershipSources): ReadonlyArray<SettingsSource> => {
-  if (kept === undefined) return given
+export const allSources = (membership: MembershipSources): ReadonlyArray<SettingsSource> => [
+  ...membership.given,
+  ...engineSources(membership.given),
+  ...keptSources(membership)
+]
+
+const keptSources = ({ catalog, given, kept }: MembershipSources): ReadonlyArray<SettingsSource> => {
+  if (kept === undefined) return []
   const decoded = decodeSettings(catalog, given, { isPart: true })
-  if (Result.isFailure(decoded)) return given
+  if (Result.isFailure(decoded)) return []
   const { cluster, node } = decoded.success
   const listen = cluster.listen || kept.listen
   const peers = [...kept.peers, ...kept.inviter ? [kept.inviter] : []].map(({ address }) => address)
@@ -106,7 +112,7 @@ export const allSources = ({ catalog, given, kept }: MembershipSources): Readonl
       ...!isComplete && { peers: [...new Set([...cluster.peers, ...peers])] }
     }
   }
-  return [...given, fileSource(membershipFile(node.dataDir, "member.json"), tree, new Map())]
+  return [fileSource(membershipFile(node.dataDir, "member.json"), tree, new Map())]
 }
 
 /** The kept host gives way if the machine has got another address, but not if it has none yet. */

@@ -33,17 +33,30 @@ const otherHosts = ({ peers }: ClusterSettings): ReadonlyArray<string> =>
   peers.map((peer) => nodeAddressOf(peer)?.host ?? "").filter((host) => !isLoopback(host))
 
 /** A host name may stand for this machine, so it is no error. */
-export const clusterWarnings = ({ cluster }: Settings): ReadonlyArray<string> =>
+const secretWarnings = ({ cluster }: Settings): ReadonlyArray<string> =>
   lacksSecret(cluster)
     ? otherHosts(cluster).map((host) => `cluster.peers: if ${host} is another machine, ${inviteHint}`)
     : []
+
+const ownershipWarnings = (settings: Settings): ReadonlyArray<string> =>
+  settings.cluster.ownership === "gossip" && settings.store.engine === "postgres" && isMember(settings)
+    ? [
+      `cluster.ownership = "gossip": the clients of a lost node wait for cluster.adopt_after. Remove this setting ` +
+      "from all nodes, so that the database decides and they wait only seconds"
+    ]
+    : []
+
+export const clusterWarnings = (settings: Settings): ReadonlyArray<string> => [
+  ...secretWarnings(settings),
+  ...ownershipWarnings(settings)
+]
 
 export const clusterErrors = ({ cluster, connection, store }: Settings): ReadonlyArray<CrossError> => {
   const found: Array<CrossError> = []
   const error = (key: string, message: string) => found.push({ paths: [["cluster", key], ["cluster"]], message })
   if (!isClustered(cluster)) return found
   if (cluster.ownership === "database") {
-    if (store.engine !== "postgres") error("ownership", `"database" needs store.engine = "postgres" and store.url`)
+    if (store.engine !== "postgres") error("ownership", `"database" needs a store in PostgreSQL: set store.url`)
     else if (store.durability === "memory") error("ownership", `"database" needs store.durability = "fsync"`)
   }
   if (cluster.secret !== "" && cluster.secretFile !== "") {

@@ -1,6 +1,8 @@
 // Reads and changes the schema in `store.url`. database/databaseOf.ts reads the rest, and reports an invalid URL.
 
-export const schemaOf = (url: string): string => splitQuery(url).query.get("schema") ?? "emqttd"
+export const defaultSchema = "emqttd"
+
+export const schemaOf = (url: string): string => splitQuery(url).query.get("schema") ?? defaultSchema
 
 export const withSchema = (url: string, schema: string): string => {
   const { base, query } = splitQuery(url)

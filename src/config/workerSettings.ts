@@ -7,7 +7,7 @@ import { hostPort } from "../base/platform/hostPort.ts"
 import { isWindows } from "../base/platform/windows/isWindows.ts"
 import { withLongerTimeouts } from "./crowding.ts"
 import { clusterListensOn, isOnNetwork, nodeNameOf } from "./nodeAddresses.ts"
-import { type NodeAddress, nodeAddressOf } from "./sections/cluster.ts"
+import { isClustered, type NodeAddress, nodeAddressOf } from "./sections/cluster.ts"
 import type { ClusterSettings, Settings } from "./Settings.ts"
 import { schemaOf, withSchema } from "./storeUrl.ts"
 
@@ -21,6 +21,10 @@ export const maxWorkers = 256
 /** The settings of a worker's store. Only one process can write to a schema in PostgreSQL. */
 export const storeOfWorker = ({ store }: Pick<Settings, "store">, worker: number): Settings["store"] =>
   worker === 1 ? store : { ...store, url: withSchema(store.url, `${schemaOf(store.url)}_worker_${worker}`) }
+
+/** The schema in the `store.url` of the node, also from the settings of a worker. */
+export const schemaOfNode = ({ node, store }: Pick<Settings, "node" | "store">): string =>
+  node.worker > 1 ? schemaOf(store.url).replace(/_worker_\d+$/, "") : schemaOf(store.url)
 
 /** The file with the number of workers, for `emqttd ctl`. It exists while they run. */
 export const workersFile = (dataDir: string): string => path.join(dataDir, "workers")
@@ -54,6 +58,10 @@ const listenOf = ({ cluster, node }: Settings, worker: number): string => {
   }
   return addressOfWorker(clusterListensOn(cluster), worker)
 }
+
+/** A node that had workers forms a cluster with the recovery brokers of their stores. That needs no port. */
+export const withClusterSocket = (settings: Settings): ClusterSettings =>
+  isClustered(settings.cluster) ? settings.cluster : { ...settings.cluster, listen: listenOf(settings, 1) }
 
 /** The address at which other workers of this machine reach this one. */
 const peerOf = (settings: Settings, worker: number): string => {
@@ -109,6 +117,10 @@ export const workerSettings = (settings: Settings): Settings => {
 /** The settings that a worker of this node has, or would have. */
 export const settingsOfWorker = (settings: Settings, worker: number): Settings =>
   workerSettings({ ...settings, node: { ...settings.node, worker } })
+
+/** The settings of the first worker, or of the node if it has no workers. */
+export const firstMember = (settings: Settings): Settings =>
+  settings.node.workers > 1 ? settingsOfWorker(settings, 1) : settings
 
 export const nameAsWorker = (settings: Settings, worker: number): string => nameOf(nodeNameOf(settings), worker)
 

@@ -300,7 +300,7 @@ export class Counters {
    * these sessions may be lost.
    */
   cluster_gaps_dropped_total = 0
-  /** With cluster.ownership = "database": calls to the table of owners, and the rows that they have read or changed. */
+  /** With database ownership: calls to the table of owners, and the rows that they have read or changed. */
   cluster_owner_batches_total = 0
   cluster_owner_changes_total = 0
   /** Dropped because of cluster.max_facts and cluster.max_receipt_blocks. */

@@ -43,6 +43,7 @@ const cluster = async (test: string, names: ReadonlyArray<string>, adoptAfter = 
     const settings = [
       "http.enabled=false",
       "store.engine=postgres",
+      "cluster.ownership=gossip",
       `store.url=${database.url(`${test}_${name}`)}`,
       `cluster.adopt_after=${adoptAfter}`
     ]

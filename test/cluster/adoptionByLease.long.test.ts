@@ -33,7 +33,7 @@ class Site {
   constructor(database = PostgresDatabase.create()) {
     this.database = database
     sites.push(this)
-    const url = this.database.url("none").replace("&schema=none", "")
+    const url = this.database.sharedUrl
     this.farm.args = set("http.enabled=false", "store.engine=postgres", `store.url=${url}`)
   }
 
@@ -239,15 +239,19 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
       assert.include((await other.ctlInProcess("cluster", "status")).stdout, "gossip still decides")
     })
 
-    it("a node without the setting is refused, and both logs say why", async () => {
+    it("a node that insists on gossip is refused, and both logs say why", async () => {
       const site = new Site()
       const a = await site.start("a")
       await a.logged("cluster: the database decides which node has a session", "")
       await eventuallyInDatabase("the node has read its own stage", () => site.members("beats > 2") === "t")
       site.farm.executable = process.env["FORMER"]
-      const other = await site.farm.start("other@test", ...joining(a))
-      await a.logged("cluster: node refused", "node=other@test.*needs cluster.ownership = database")
-      await other.logged("cluster: refused by a node", "needs cluster.ownership = database")
+      const other = await site.farm.start(
+        "other@test",
+        ...joining(a),
+        ...set("cluster.ownership=gossip", `store.url=${site.database.url("other")}`)
+      )
+      await a.logged("cluster: node refused", "node=other@test.*needs the same store.url")
+      await other.logged("cluster: refused by a node", "needs the same store.url")
       assert.strictEqual(a.count("cluster: link up", ""), 0)
     })
   }

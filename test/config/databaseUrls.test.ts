@@ -93,7 +93,10 @@ describe("a database URL", () => {
 
   it("of the store needs a valid schema, and its engine", () => {
     assert.include(errorOf(store("postgres://h/d?schema=pg_x")), "schema=name")
-    assert.include(warningsOf({ "store.url": "postgres://h/d" }).join(), `Set store.engine = "postgres"`)
+    assert.include(
+      warningsOf({ "store.engine": "sqlite", "store.url": "postgres://h/d" }).join(),
+      "store.url is not in use"
+    )
   })
 })
 

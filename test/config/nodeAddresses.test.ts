@@ -52,7 +52,7 @@ describe("addresses of nodes", () => {
   it("lets the database decide only if the store is in PostgreSQL and keeps its data", () => {
     const withStore = (store: Partial<Settings["store"]>) =>
       clusterErrors({ ...settings({ ownership: "database" }), store: { ...defaultSettings.store, ...store } })
-    assert.match(errors({ ownership: "database" }).join(), /^cluster\.ownership: .* needs store\.engine = "postgres"/)
+    assert.match(errors({ ownership: "database" }).join(), /^cluster\.ownership: .* needs a store in PostgreSQL/)
     assert.match(withStore({ engine: "postgres", durability: "memory" })[0].message, /needs store\.durability/)
     assert.deepStrictEqual(withStore({ engine: "postgres" }), [])
   })

@@ -96,6 +96,11 @@ export class PostgresDatabase {
     return `postgres://emqttd@localhost/${this.name}?host=${encodeURIComponent(this.directory)}&schema=${schema}`
   }
 
+  /** The address for all nodes of a cluster. */
+  get sharedUrl(): string {
+    return this.url("none").replace("&schema=none", "")
+  }
+
   /** The same through a relay to `socket`. */
   urlAt(host: string, schema: string): string {
     return `postgres://emqttd@${host}/${this.name}?schema=${schema}`

@@ -19,7 +19,7 @@ export interface Adoption {
 }
 
 export const measureAdoption = (signal: "SIGKILL" | "SIGSTOP", url: string, sessions: number): Promise<Adoption> =>
-  BenchCluster.run({ storeUrl: () => url, settings: ['ownership = "database"'] }, async (nodes, cluster) => {
+  BenchCluster.run({ storeUrl: () => url, settings: [] }, async (nodes, cluster) => {
     const [first, second, failing] = nodes
     const ids = Array.from({ length: sessions }, (_, id) => id)
     await inParallel(ids, width, async (id) => {

@@ -130,7 +130,7 @@ export const measureStorm = (
   { base, runs, servers: [forBase, forDatabase], sessions }: StormOptions
 ): Promise<ReadonlyArray<Storm>> => {
   const released = { command: [base], storeUrl: (node: number) => forBase.url(`storm_${node}`), settings: [] }
-  const present = { storeUrl: () => forDatabase.url("storm"), settings: ['ownership = "database"'] }
+  const present = { storeUrl: () => forDatabase.sharedUrl, settings: [] }
   return BenchCluster.run(released, (baseNodes) =>
     BenchCluster.run(
       present,

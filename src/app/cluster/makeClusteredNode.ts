@@ -16,6 +16,7 @@ import type { Links } from "../../cluster/links/Links.ts"
 import { RouteBarrier } from "../../cluster/routes/RouteBarrier.ts"
 import { clusterAdvertises, clusterListensOn } from "../../config/nodeAddresses.ts"
 import { nodeAddressOf } from "../../config/sections/cluster.ts"
+import { withClusterSocket } from "../../config/workerSettings.ts"
 import type { ClusteredNode, PreparedNode, RestoredNode } from "../../manage/cluster/ClusteredNode.ts"
 import type { Extensions } from "../../manage/feature/Extensions.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
@@ -122,13 +123,13 @@ const connect = Effect.fnUntraced(function* (
   { cluster, links, membership, transport }: PreparedNode,
   { root, services: { log, scheduler, settings, wheel } }: Core
 ) {
-  const { host, port } = clusterListensOn(settings.cluster)
+  const { host, port } = clusterListensOn(withClusterSocket(settings))
   const carrier = unixPath(host) === undefined ? transport.tcp : tcp
   const listener = yield* carrier.listen({ address: host, port, backlog: 511, unixMode: 0o600 }, links.handlers).pipe(
     Effect.mapError(({ message }) => new ClusterFailed({ message: `cluster.listen: ${message}`, exitCode: 69 }))
   )
   yield* markManagementPort(listener.port)
-  const advertised = clusterAdvertises(settings.cluster, listener.port)
+  const advertised = clusterAdvertises(withClusterSocket(settings), listener.port)
   membership.announce(hostPort(advertised.host, advertised.port))
   const peers = settings.cluster.peers.map(nodeAddressOf).filter((address) => address !== undefined)
   links.dialer.add(peers, scheduler.now)

@@ -192,7 +192,7 @@ const makeLinksAndMembership = Effect.fnUntraced(
       isMember: (name) => membership.status(name) !== undefined,
       admits: (name, epoch) =>
         isReplaced?.(name, epoch) ? Refusal.Adopted : membership.admits(name) ? undefined : Refusal.Full,
-      // Once the cluster uses the table of owners, a node without the setting gets no link.
+      // Once the cluster uses the table of owners, a node outside its database gets no link.
       requiresLease: () => lease?.isRequired === true,
       onAdopted: () => noteAdoption(lease),
       onPortClosed: (name) => cluster.post(() => membership.refused(name))
@@ -347,7 +347,7 @@ const restoreClusterTime = Effect.fnUntraced(function* (time: ClusterTime, { eng
 })
 
 /**
- * Returns a test for processes that have lost their lease, if `cluster.ownership` is "database". They get no link,
+ * Returns a test for processes that have lost their lease in a shared database. They get no link,
  * because the sessions in their memory are outdated.
  */
 const followLeaseHolders = (

@@ -186,6 +186,7 @@ const startDatabase = (
     takeover,
     log,
     others: knownOthers(needs),
+    isOutside: (name) => (links.databaseOf(name) ?? links.identity.database) !== links.identity.database,
     mayRefuse: (name) =>
       needs.clusteredNode.guard?.isOutsider === true && name !== links.self.name && !links.peers.has(name),
     endGossip: () => {

@@ -11,6 +11,7 @@ import type { HostProgram } from "../../manage/feature/HostProgram.ts"
 import { withParts } from "../../manage/feature/parts.ts"
 import { AlertMonitor } from "../../manage/health/AlertMonitor.ts"
 import { brokerParts, type CoreParts } from "../../manage/server/NodeParts.ts"
+import { leaseOf } from "../../store/shared/HeldLease.ts"
 import { startAccess } from "../access/startAccess.ts"
 import { features } from "../features.ts"
 import { Shutdown } from "../Shutdown.ts"
@@ -33,7 +34,7 @@ export const makeCore = Effect.fnUntraced(function* (opened: Opened, extensions:
   access.builtIn.keys.useFile(keysInFile)
   http?.follow(live, access)
   const replicated = { ...access.builtIn, revisions: stored.revisions }
-  const prepared = isClustered(settings.cluster)
+  const prepared = isClustered(settings.cluster) || leaseOf(store.engine) !== undefined
     ? yield* (yield* loadCluster).prepareNode(foundation, store, replicated, (): Core => core)
     : undefined
   const core = yield* startCore({ foundation, live, store, access, clusteredNode: prepared })

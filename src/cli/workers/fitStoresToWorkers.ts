@@ -7,17 +7,23 @@ import { orExit } from "../../base/terminal/Exit.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { isOnNetwork, nodeNameOf } from "../../config/nodeAddresses.ts"
 import type { Settings } from "../../config/Settings.ts"
-import { nameAsWorker, nodeOfWorker } from "../../config/workerSettings.ts"
+import { firstMember, nameAsWorker, nodeOfWorker } from "../../config/workerSettings.ts"
+import { ownershipOf } from "../../store/openEngine.ts"
 import { mayHaveData } from "../../store/transfer/emptyStore.ts"
 import { readStoredMember } from "../../store/workers/storedMember.ts"
 import { type WorkerStore, workerStore } from "../../store/workers/WorkerStore.ts"
 import { findStores, keepsNothing, openReader } from "../../store/workers/workerStores.ts"
 
+/** In a shared database, the other members adopt the store of a missing worker. */
+export const needsFitting = Effect.fnUntraced(function* (settings: Settings) {
+  if (keepsNothing(settings)) return false
+  const choice = yield* ownershipOf(firstMember(settings))
+  return choice._tag === "Apart" || (choice._tag === "Member" && choice.hasGossiped)
+})
+
 export const fitStores = Effect.fnUntraced(
   function* (loaded: LoadedSettings) {
-    const { settings } = loaded
-    // If the database owns the sessions, the other members adopt the store of a missing worker.
-    if (keepsNothing(settings) || settings.cluster.ownership === "database") return
+    const settings = withGossip(loaded.settings)
     const { workers } = settings.node
     let stores = yield* storesWithData(settings)
     const [first] = stores
@@ -36,13 +42,20 @@ export const fitStores = Effect.fnUntraced(
 )
 
 /** Like `fitStores`, but a failure ends the process. */
-export const fitStoresToWorkers = (loaded: LoadedSettings) => orExit(fitStores(loaded))
+export const fitStoresToWorkers = (loaded: LoadedSettings) =>
+  orExit(Effect.when(fitStores(loaded), needsFitting(loaded.settings)))
+
+/** The names that the stores have now must not get into a table of members. */
+const withGossip = (settings: Settings): Settings => ({
+  ...settings,
+  cluster: { ...settings.cluster, ownership: "gossip" }
+})
 
 /** The stores may have messages of stored bridges and message rules. */
 const regroup = Effect.fnUntraced(function* (base: LoadedSettings, groups: Regrouping) {
   const { regroupStores } = yield* Effect.promise(() => import("../../app/regroupStores.ts"))
   const { usableOnDisk } = yield* Effect.promise(() => import("../../app/settings/storedOnDisk.ts"))
-  yield* regroupStores((yield* usableOnDisk(base)).loaded.settings, groups)
+  yield* regroupStores(withGossip((yield* usableOnDisk(base)).loaded.settings), groups)
 })
 
 const nameAtStart = (settings: Settings, worker: number): string =>

@@ -18,6 +18,7 @@ import { clusterListensOn, isEverywhere, nodeNameOf } from "../../config/nodeAdd
 import { clusterPort } from "../../config/sections/cluster.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { SettingsSource } from "../../config/SettingsSource.ts"
+import { engineSources } from "../../config/storeEngine.ts"
 import { ClusterFailed } from "../ClusterFailed.ts"
 import { Standing } from "../membership/Provenance.ts"
 
@@ -49,7 +50,7 @@ export const newInvitationHint = "Get a new line with emqttd ctl cluster invite 
 
 /** The settings of the whole node, also in a worker. The sources have been checked. */
 export const nodeSettingsOf = (catalog: Catalog, sources: ReadonlyArray<SettingsSource>): Settings =>
-  Result.getOrThrow(decodeSettings(catalog, sources, { isPart: true }))
+  Result.getOrThrow(decodeSettings(catalog, [...sources, ...engineSources(sources)], { isPart: true }))
 
 /** `host` is the address of this machine that other members will use, or "". */
 export const newMembership = ({ cluster, node }: Settings, host: string): KeptMembership => {

@@ -53,7 +53,7 @@ export interface LinksOptions {
   readonly name: string
   /** The start time of this node in ms since 1970. It must be greater than at any earlier start. */
   readonly epoch: number
-  /** The id of the shared database, if `cluster.ownership` is "database". */
+  /** The id of the shared database, if this node is a member there. */
   readonly database?: string | undefined
   readonly scheduler: Scheduler
   readonly counters: Counters
@@ -334,12 +334,17 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
     }
   }
 
+  /** The id of the shared database in which a linked peer is a member, or "". Undefined if it has no link. */
+  databaseOf(name: string): string | undefined {
+    return this.byName.get(name)?.theirs?.database
+  }
+
   authorize(link: Link, theirs: Identity): Refusal | undefined {
     if (this.isWithdrawn) return Refusal.Leaving
     if (this.secrets.length === 0 && !isLoopback(link.socket.remoteAddress)) return Refusal.Secret
-    if (theirs.database === "" && this.options.requiresLease?.()) return Refusal.Ownership
-    const { database } = this.identity
-    if (database !== "" && theirs.database !== "" && theirs.database !== database) return Refusal.Database
+    if (theirs.database !== this.identity.database && this.options.requiresLease?.()) {
+      return theirs.database === "" ? Refusal.Ownership : Refusal.Database
+    }
     if (this.adopted.get(theirs.name) === theirs.epoch) return Refusal.Adopted
     const refusal = this.options.admits?.(theirs.name, theirs.epoch)
     if (refusal !== undefined) return refusal

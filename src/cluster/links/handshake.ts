@@ -93,7 +93,7 @@ const reasons: { readonly [code: number]: string } = {
   [Refusal.Malformed]: "it does not speak the protocol between nodes",
   [Refusal.Leaving]: "the node is leaving the cluster",
   [Refusal.Adopted]: "another member has adopted the sessions of the node, so it has to be restarted",
-  [Refusal.Ownership]: "different cluster.ownership",
+  [Refusal.Ownership]: "only one of the nodes uses a shared database",
   [Refusal.Database]: "store.url names another database",
   [Refusal.Foreign]: "foreign node"
 }
@@ -102,7 +102,7 @@ export const reasonOf = (code: number): string => reasons[code] ?? `reason ${cod
 
 /** Is sent with the code. */
 export const detailOf = (code: Refusal): string =>
-  code === Refusal.Ownership ? "each node of this cluster needs cluster.ownership = database" : ""
+  code === Refusal.Ownership ? "each node needs the same store.url, and no cluster.ownership = gossip" : ""
 
 export interface Challenge {
   readonly identity: Identity

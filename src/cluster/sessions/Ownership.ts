@@ -1,4 +1,4 @@
-// Decides which node owns the session of a client id. `cluster.ownership` chooses the implementation: the nodes agree
+// Decides which node owns the session of a client id. The store chooses the implementation: the nodes agree
 // among themselves (gossip/), or a table in PostgreSQL decides (database/). The registry claims client ids here, and
 // Takeover.ts carries out the moves that follow. The methods below run in the cluster's turns.
 // Invariant: every claim gets a response, with the session if it arrives in time.

@@ -51,7 +51,9 @@ export const databaseWarnings = (settings: Settings): ReadonlyArray<string> => {
   return [
     ...url !== "" && engine !== "postgres"
       ? [
-        `store.url is ignored, because store.engine is "${engine}". Set store.engine = "postgres", or remove store.url`
+        engine === "sqlite"
+          ? "store.url is not in use, because the store is in SQLite. Move the store, or remove store.url"
+          : `store.url is ignored, because store.engine is "${engine}". Remove one of them`
       ]
       : [],
     ...urlsIn(settings).flatMap(([, found]) =>

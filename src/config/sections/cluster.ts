@@ -108,10 +108,10 @@ export const cluster = section({
     )`
       How long a dead member is remembered, with the messages that wait for it. {range}. The workers of a node never
       forget each other.`,
-    ownership: setting("ownership", "Session ownership", choice(["gossip", "database"]), "gossip", "uniform")`
-      Who decides which node has a session. "gossip": the nodes agree among themselves. "database": PostgreSQL decides,
-      so a client keeps its session when its node is lost. All nodes then use the same store.url
-      (docs/reference/cluster.md).`,
+    ownership: setting("ownership", "Session ownership", choice(["auto", "gossip", "database"]), "auto")`
+      Who decides which node has a session. With "auto", PostgreSQL decides as soon as all nodes have their stores in
+      one database, and otherwise the nodes agree by gossip (docs/reference/cluster.md). "gossip" keeps a node out of
+      the shared tables. "database" adds it to them, even if it has no peers or does not know their members.`,
     adoptAfterMillis: setting(
       "adopt_after",
       "Time until sessions are adopted",
@@ -119,10 +119,9 @@ export const cluster = section({
       "1m",
       "uniform"
     )`
-      When a member has been dead for this time, another member takes over its sessions and messages. Only with
-      store.engine = "postgres". The stores must be schemas of one database (docs/reference/cluster.md). {range}, or
-      "never". Keep it below forget_after. With ownership = "database", the lease decides instead of this time, and only
-      "never" has an effect.`,
+      When a member has been dead for this time, another member takes over its sessions and messages. {range}, or
+      "never". It applies only to stores in PostgreSQL while gossip still decides about sessions. Once the database
+      decides, a lost lease starts the adoption, and only "never" has an effect (docs/reference/cluster.md).`,
     maxMembers: setting("max_members", "Maximum members", integer(2, 10_000), 1_000)`
       Limit of members, dead ones included, {range}. A further node is rejected.`,
     probeIntervalMillis: setting("probe_interval", "Probe interval", duration("100ms", "1m"), "1s")`
@@ -177,7 +176,7 @@ export const cluster = section({
     )`
       How long the clients of a stopped node wait for their sessions. While a node is stopped, a client whose session
       is on it gets "server unavailable" from the other nodes. After this time the client gets a new session. {range};
-      "0s" = a new session at once. Only with ownership = "gossip". The workers of a node wait for each other's sessions
+      "0s" = a new session at once. Only while gossip decides about sessions. The workers of a node wait for each other's sessions
       without a time limit. At the start, they keep their listeners closed for up to this time while one reads its store.`,
     waitAfterCrash: setting("wait_after_crash", "Wait after a crash", trueFalseOrAuto, "auto", "uniform")`
       Whether the clients of a node that has crashed or is cut off wait for their sessions. "auto" = for 30 s, or until

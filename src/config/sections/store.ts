@@ -7,19 +7,19 @@ export const store = section({
   fields: {
     engine: setting("engine", "Storage engine", choice(["sqlite", "postgres", "memory"]), "sqlite", "uniform")`
       Where the broker stores sessions, messages, users and settings: "sqlite" (a file in node.data_dir), "postgres"
-      (the database at store.url) or "memory" (nothing survives a restart).`,
+      (the database at store.url) or "memory" (nothing survives a restart). If store.url is set, the default is
+      "postgres", unless the data directory has a SQLite store.`,
     durability: setting("durability", "Durability", choice(["fsync", "process", "memory"]), "fsync", "uniform")`
       Which failures an acknowledged message survives. With "fsync" it survives a power failure. With "process" it
       survives a crash of the broker, but a power failure can lose it. With "memory" the broker writes nothing to
       disk.`,
     url: setting("url", "URL", addressText("the address of a PostgreSQL database"), "")`
-      The address of the PostgreSQL database: "postgres://user:password@host:5432/database?schema=emqttd". It applies
-      if store.engine is "postgres".
+      The address of the PostgreSQL database: "postgres://user:password@host:5432/database".
 
-      Each node needs its own schema, whose name has letters, digits and _ (default "emqttd"). The broker creates the
-      schema at the first start, unless an administrator has created it (docs/reference/store.md). With
-      cluster.ownership = "database", give all nodes the same address without a schema. With "one:5432,two:5432" as
-      the host, the broker uses the server that is the primary. This setting does not appear in logs or dumps.`,
+      Give all nodes of a cluster the same address. The broker creates its schemas at the first start. Separate brokers
+      in one database each need their own "?schema=name", with letters, digits and _ (docs/reference/store.md). With
+      "one:5432,two:5432" as the host, the broker uses the server that is the primary. This setting does not appear in
+      logs or dumps.`,
     ca: setting("ca", "CA certificates", text("the path of a file"), "")`
       A PEM file with the CA that signed the certificate of that server. The connection must then be encrypted.
       "" = sslmode and sslrootcert in url decide (docs/reference/databases.md).`,

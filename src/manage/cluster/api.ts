@@ -69,9 +69,9 @@ export const ClusterStatus = Schema.Struct({
   /** Says how the node behaves without a majority. "refuse" means that it accepts no new clients. */
   minority: Schema.Literals(["serve", "refuse"]),
   members: Schema.Array(ClusterMember),
-  /** Names the ownership in force. It is "gossip" until all members have `cluster.ownership = "database"`. */
+  /** Names the ownership in force. It is "gossip" until all members have their stores in one database. */
   ownership: Schema.optionalKey(Schema.Literals(["gossip", "database"])),
-  /** The value of `cluster.ownership` on this node. */
+  /** It is "database" if this node is a member in a shared database. */
   configured_ownership: Schema.optionalKey(Schema.Literals(["gossip", "database"])),
   /**
    * Numbers of client ids: `held` have their session on this node, and `moving` are being moved. `known` is the same as

@@ -30,8 +30,8 @@ export const absentMembers = ({ clusteredNode: node }: Parts<"clusteredNode">) =
  * With database ownership, the other workers of this node that do not run. Only the settings show that such a worker is
  * missing: its recovery broker leaves the cluster, and a running worker fills its vacancy.
  */
-const adoptedWorkers = ({ clusteredNode: node, services: { settings } }: Parts<"clusteredNode" | "services">) =>
-  node?.state !== "member" || node.lifecycle.isStopping || settings.cluster.ownership !== "database"
+const adoptedWorkers = ({ clusteredNode: node }: Parts<"clusteredNode">) =>
+  node?.state !== "member" || node.lifecycle.isStopping || node.links.identity.database === ""
     ? []
     : [...node.membership.machines.workers].filter((name) =>
       !node.links.peers.has(name) || !node.introductions.isOwnProcess(name)

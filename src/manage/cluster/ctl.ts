@@ -149,7 +149,7 @@ const statusLines = (status: ClusterStatus, workers: ReadonlyArray<ClusterStatus
         : `${status.sessions.held} on this node, ${status.sessions.moving} moving`
     ],
     ...status.configured_ownership === "database" && status.ownership === "gossip"
-      ? [["ownership", "gossip still decides, until all members are linked and have cluster.ownership = database"]]
+      ? [["ownership", "gossip still decides, until all members are linked and have their stores in this database"]]
       : [],
     ...status.members.filter(({ link }) => link === "down").map(({ link_fault, name }) => [
       "no link",

@@ -161,7 +161,7 @@ export const clusterStatus = (
         ...replicaOf(member.name)
       })),
     ownership: takeover.ownership.name,
-    configured_ownership: settings.ownership,
+    configured_ownership: links.identity.database === "" ? "gossip" : "database",
     sessions: {
       held: takeover.ownership.counts.held,
       known: takeover.ownership.counts.held,

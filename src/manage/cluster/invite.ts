@@ -20,8 +20,9 @@ import { withMembership } from "../../config/loadSettings.ts"
 import { clusterListensOn, isEverywhere, nodeNameOf, reachableAddresses } from "../../config/nodeAddresses.ts"
 import { nodeAddressOf } from "../../config/sections/cluster.ts"
 import { errorLine, withStored } from "../../config/stored/withStored.ts"
-import { otherWorkers, workersError } from "../../config/workerSettings.ts"
+import { otherWorkers, withClusterSocket, workersError } from "../../config/workerSettings.ts"
 import type { LogFields } from "../../metrics/EventLog.ts"
+import { leaseOf } from "../../store/shared/HeldLease.ts"
 import { refuse } from "../errors.ts"
 import { auditChange } from "../server/Handlers.ts"
 import type { Parts } from "../server/NodeParts.ts"
@@ -77,7 +78,8 @@ const invite = Effect.fnUntraced(function* (node: Needs, request: InviteRequest)
   if (clusteredNode !== undefined && clusteredNode.state !== "member") {
     return yield* refuse("this node has left its cluster")
   }
-  const hasPort = clusteredNode !== undefined && unixPath(clusterListensOn(settings.cluster).host) === undefined
+  const hasPort = clusteredNode !== undefined &&
+    unixPath(clusterListensOn(withClusterSocket(settings)).host) === undefined
   if (hasPort && clusteredNode.links.secrets.length > 0) return yield* addInvitation(node, clusteredNode, request)
   if (request.is_waiting) return yield* refuse("the node could not open its cluster port: its log says why")
   state.isOpening = true
@@ -122,7 +124,7 @@ const addInvitation = Effect.fnUntraced(
     const notes = [
       isLoopback(nodeAddressOf(addresses[0] ?? "")?.host ?? "") && "Only nodes on this machine can reach this address.",
       cluster.tls && "The new node also needs cluster.tls, with its certificate, key and ca.",
-      cluster.ownership === "database" && `The new node also needs cluster.ownership = "database" and the same [store].`
+      links.identity.database !== "" && "The new node also needs the same store.url."
     ]
     return { _tag: "Invited", token, addresses, notes: notes.filter((note) => note !== false) }
   }
@@ -179,7 +181,7 @@ const openClusterPort = Effect.fnUntraced(function* (node: Needs, request: Invit
   const host = isIPv6(named) ? named : reachableAddresses(nodeAddressOf(listen)?.host ?? "::")[0] ?? ""
   const fresh = newMembership({ ...settings, cluster: { ...cluster, listen, advertise } }, host)
   // A shared database knows the store of a node by its name.
-  const kept = cluster.ownership === "database" ? { ...fresh, node: nodeNameOf(settings) } : fresh
+  const kept = leaseOf(node.engine) !== undefined ? { ...fresh, node: nodeNameOf(settings) } : fresh
   const next = yield* withMembership(base, kept)
   yield* Effect.mapError(
     Effect.fromResult(withStored(next, revision.values)),

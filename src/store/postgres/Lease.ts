@@ -7,7 +7,7 @@
 // without an update, the holder counts as dead. Then a broker behind a pooler may take the lease, or another member of
 // the cluster may adopt the store.
 //
-// With `cluster.ownership = "database"`, the table of members decides who gets the store (cluster/PgSharedDatabase.ts).
+// In a shared database, the table of members decides who gets the store (cluster/PgSharedDatabase.ts).
 // The row then has the mark of its member, and the next holder of that member's lease takes it without waiting.
 //
 // Invariant: no token is used twice, and a broker that has lost its token never gets another one.
@@ -90,8 +90,9 @@ export const markIn = (connection: PgConnection, schema: string): Effect.Effect<
 export const inUse = (name: string): Effect.Effect<never, StoreFailure> =>
   Effect.fail(storeFailure(
     "locked",
-    `store ${name}: another emqttd uses this store; choose another ?schema= in store.url, ` +
-      "or start again later if a member of the cluster is adopting it"
+    `store ${name}: another emqttd uses this store; if it is to be in a cluster with this node, ` +
+      "restart it with the settings of the cluster first. A separate broker needs another ?schema= in store.url. " +
+      "If a member of the cluster is adopting the store, start again later"
   ))
 
 export class Lease {

@@ -94,6 +94,6 @@ export class HeldLease {
   }
 }
 
-/** Undefined unless `cluster.ownership` is "database". openMemberStore.ts gives an engine its lease. */
+/** Undefined unless the node is a member in a shared database. openMemberStore.ts gives an engine its lease. */
 export const leaseOf = (engine: Engine | undefined): HeldLease | undefined =>
   engine !== undefined && "lease" in engine && engine.lease instanceof HeldLease ? engine.lease : undefined

@@ -1,4 +1,4 @@
-// The table that says which node owns a session, if `cluster.ownership` is "database". All nodes share it.
+// The table that says which node owns a session in a cluster with PostgreSQL. All nodes share it.
 // cluster/sessions/database/ uses it. test/support/changedRow.ts has each change as plain code.
 // Invariants: only a node that has the lease of its store changes a row. No token is given twice, and later ones are
 // greater, also after a row was deleted.

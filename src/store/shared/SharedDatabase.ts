@@ -1,4 +1,4 @@
-// The database that all nodes share, if `cluster.ownership` is "database". It has a row for each member, with the lease
+// The database that all nodes of a cluster with PostgreSQL share. It has a row for each member, with the lease
 // of that member's store. It decides nothing: LeaseWatch.ts says when a lease is lost, and openMemberStore.ts takes it.
 // Invariant: a lease has one holder. After `take`, the former holder changes no owner row. After `openStore`, it commits
 // nothing.

@@ -3,7 +3,8 @@ import { Effect } from "effect"
 import type { StoreSettings } from "../../config/sections/store.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { schemaOf } from "../../config/storeUrl.ts"
-import { nameAsWorker, settingsOfWorker } from "../../config/workerSettings.ts"
+import { firstMember, nameAsWorker, settingsOfWorker } from "../../config/workerSettings.ts"
+import { ownershipOf } from "../openEngine.ts"
 import { clusterSchemaOf } from "../postgres/cluster/clusterSchema.ts"
 import { parseAddress, PgConnector } from "../postgres/PgConnector.ts"
 import { openPostgresReader } from "../postgres/PostgresEngine.ts"
@@ -25,7 +26,8 @@ export const findSchemas = Effect.fnUntraced(function* (settings: Settings) {
   const connector = yield* connect(settings.store)
   const schemas = yield* column(connector, "SELECT schemaname::text FROM pg_tables WHERE tablename = 'highest'")
   const exists = ({ store }: WorkerStore) => schemas.includes(schemaOf(store.url))
-  if (settings.cluster.ownership === "gossip") {
+  const choice = yield* ownershipOf(firstMember(settings))
+  if (choice._tag === "Apart" || (choice._tag === "Member" && choice.hasGossiped)) {
     return possibleStores(settings).filter((one) => one.worker === 1 || exists(one))
   }
   const shared = clusterSchemaOf(settings.cluster.name)

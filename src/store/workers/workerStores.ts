@@ -5,7 +5,7 @@ import * as fs from "node:fs"
 import { permissionHint } from "../../base/platform/installation.ts"
 import { errorCode, errorMessage } from "../../base/std/errors.ts"
 import type { Settings } from "../../config/Settings.ts"
-import { settingsOfWorker } from "../../config/workerSettings.ts"
+import { firstMember } from "../../config/workerSettings.ts"
 import { type OpenReader, type StoreFailure, storeFailure, type StoreReader } from "../Engine.ts"
 import { mayHaveData } from "../transfer/emptyStore.ts"
 import { memberStore, possibleStores, type WorkerStore } from "./WorkerStore.ts"
@@ -61,7 +61,7 @@ export const openAllReaders = Effect.fnUntraced(function* (
 /** Opens the store of the node, or of its first worker, for reading. Returns undefined if there is none. */
 export const openIfStored = Effect.fnUntraced(function* (settings: Settings) {
   if (keepsNothing(settings)) return undefined
-  const first = yield* memberStore(settings.node.workers > 1 ? settingsOfWorker(settings, 1) : settings)
+  const first = yield* memberStore(firstMember(settings))
   return settings.store.engine === "sqlite" && isMissing(first.file) ? undefined : yield* openReader(first)
 })
 

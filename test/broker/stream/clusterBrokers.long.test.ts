@@ -124,8 +124,8 @@ describe("the logs of a store that is given up", () => {
       const farm = new NodeFarm()
       const start = (name: string, ...more: ReadonlyArray<string>) => {
         const own = ownership === "gossip"
-          ? set(`store.url=${database.url(name)}`, "cluster.adopt_after=1s")
-          : set(`store.url=${database.url("none").replace("&schema=none", "")}`, "cluster.ownership=database")
+          ? set(`store.url=${database.url(name)}`, "cluster.ownership=gossip", "cluster.adopt_after=1s")
+          : set(`store.url=${database.sharedUrl}`)
         return farm.start(
           `${name}@test`,
           ...set("http.enabled=false", "store.engine=postgres"),

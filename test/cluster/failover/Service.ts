@@ -10,6 +10,7 @@ export interface Setup {
   readonly executable?: string
   /** The PostgreSQL of a node. Without it the store is SQLite. */
   readonly storeUrl?: (node: string) => string
+  /** The former release needs it. */
   readonly ownership?: "database"
   /** These two apply to the broker, and not to `ctl`. */
   readonly environment?: Readonly<Record<string, string>>

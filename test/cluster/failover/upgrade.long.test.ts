@@ -60,7 +60,7 @@ failoverCase({
 
 failoverCase({
   name: "upgrade",
-  title: "a rolling upgrade with PostgreSQL, and then a rolling change to ownership in the database",
+  title: "a rolling upgrade with PostgreSQL, after which the database owns the sessions",
   missing: missingFormer ?? missingPostgres,
   play: async (run) => {
     const database = PostgresDatabase.create()
@@ -68,7 +68,6 @@ failoverCase({
     await run.site.begin({ storeUrl, executable })
     await run.site.roll({ storeUrl })
     await hasRisen(run.site)
-    await run.site.roll({ storeUrl, ownership: "database" })
     // Only the new mode survives this.
     await run.site.fail(run.site.bridgeNode, "SIGKILL")
   }

@@ -119,17 +119,17 @@ describe("a backup of a cluster", () => {
     const database = PostgresDatabase.create()
     const nodes = await twoNodes()
     using a = nodes[0], b = nodes[1]
-    a.args = [...a.args, "--set", "store.engine=postgres", "--set", `store.url=${database.url("node_a")}`]
-    b.args = [...b.args, "--set", "store.engine=postgres", "--set", `store.url=${database.url("node_b")}`]
+    for (const node of nodes) node.args = [...node.args, "--set", `store.url=${database.sharedUrl}`]
     await Promise.all([a.start(1), b.start(1)])
     await b.linked(2)
     await putToSleep(a.port)
     let dump = ""
     const before = await backUp(nodes, async () => {
       assert.match((await a.run("ctl", "cluster", "backup", join(a.directory, "backup"))).stderr, /use pg_dump/)
-      dump = database.dump("node_*")
+      dump = database.dump("emqttd*")
     })
-    database.load(`DROP SCHEMA node_a, node_b CASCADE; ${dump}`)
+    const schemas = database.query("SELECT string_agg(nspname, ', ') FROM pg_namespace WHERE nspname LIKE 'emqttd%'")
+    database.load(`DROP SCHEMA ${schemas} CASCADE; ${dump}`)
     await Promise.all([a.start(1), b.start(1)])
     await b.linked(2)
     await checkRestored(nodes, before)

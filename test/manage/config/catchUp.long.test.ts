@@ -18,7 +18,7 @@ it.skipIf(missingPostgres !== undefined)(
         "cluster.max_backoff": "200ms",
         "cluster.ownership": "database",
         "store.engine": "postgres",
-        "store.url": database.url("none").replace("&schema=none", ""),
+        "store.url": database.sharedUrl,
         "http.port": "0"
       })(settings)
     )

@@ -142,7 +142,6 @@ describe.skipIf(kubernetesMissing !== undefined)("the chart", () => {
     assert.deepInclude(settings.cluster, {
       discovery: "true-emqttd-nodes.123.svc:4370",
       listen: "[fd00::7]:4370",
-      ownership: "database",
       drainTimeoutMillis: 300_000
     })
     assert.deepStrictEqual([settings.log.format, settings.http.address], ["json", "::"])

@@ -67,7 +67,7 @@ export const handOvers = {
   "an adoption": {
     column,
     engine: "postgres",
-    prepare: inCluster({ "cluster.adopt_after": "2s" }),
+    prepare: inCluster({ "cluster.ownership": "gossip", "cluster.adopt_after": "2s" }),
     happen: async (node, kinds) => {
       const receiver = await startReceiver(node)
       await untilStoresKnown(receiver.settings["store.url"], 2)

@@ -30,7 +30,6 @@ cluster:
   discovery: {{ include "emqttd.name" . }}-nodes.{{ .Release.Namespace }}.svc:4370
   secret_file: /run/emqttd/cluster-secret
   drain_timeout: {{ div .Values.shutdown.timeoutSeconds 2 }}s
-  ownership: {{ eq .Values.store "postgres" | ternary "database" "gossip" }}
 {{- end }}
 {{- end -}}
 

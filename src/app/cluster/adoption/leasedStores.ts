@@ -1,4 +1,4 @@
-// The stores to adopt if `cluster.ownership` is "database". All members try it at once, and the database gives the lease
+// The stores to adopt in a shared database. All members try it at once, and the database gives the lease
 // to one of them. If the member starts again, it gets its store back. So its recovery broker never has to give up.
 // Gossip only proposes an adoption, because in a split brain each side counts the other as dead. Only a lost lease
 // permits it.

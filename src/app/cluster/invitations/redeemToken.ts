@@ -107,7 +107,7 @@ const askInviter = Effect.fnUntraced(function* (address: NodeAddress, settings: 
       node: own.node,
       claim,
       cluster: cluster.name === coreDefaults.cluster.name ? "" : cluster.name,
-      ownership: cluster.ownership,
+      ownership: usesDatabase(settings) ? "database" : "gossip",
       standing: { ...standing, ...formerStanding },
       reached: socket.remoteAddress ?? ""
     } satisfies JoinRequest
@@ -120,6 +120,9 @@ const askInviter = Effect.fnUntraced(function* (address: NodeAddress, settings: 
   if ("refusal" in response) return yield* (response.is_temporary ? unavailable : refused)(response.refusal)
   return { own, response }
 }, Effect.scoped)
+
+const usesDatabase = (settings: Settings): boolean =>
+  settings.store.engine === "postgres" && !keepsNothing(settings) && settings.cluster.ownership !== "gossip"
 
 const open = Effect.fnUntraced(function* (options: ConnectOptions) {
   const socket = socketTo(options)

@@ -7,6 +7,7 @@ import { errorMessage } from "../../../base/std/errors.ts"
 import { clusterTrouble } from "../../../cluster/alerts.ts"
 import { Invitations } from "../../../cluster/invitations/Invitations.ts"
 import { JoinRequest, JoinResponse, newInvitationHint } from "../../../cluster/invitations/joining.ts"
+import { detailOf, reasonOf, Refusal } from "../../../cluster/links/handshake.ts"
 import { acceptToken } from "../../../cluster/links/invitation.ts"
 import { keepMembership, type KeptMembership, type KeptPeer } from "../../../config/KeptMembership.ts"
 import { reachableAddresses } from "../../../config/nodeAddresses.ts"
@@ -14,6 +15,7 @@ import { nodeAddressOf } from "../../../config/sections/cluster.ts"
 import { nodeOfWorker, otherWorkers } from "../../../config/workerSettings.ts"
 import type { ClusteredNode } from "../../../manage/cluster/ClusteredNode.ts"
 import { callerIsTold } from "../../../metrics/generalAlerts.ts"
+import { leaseOf } from "../../../store/shared/HeldLease.ts"
 import type { Broker } from "../../Broker.ts"
 
 /** One peer that responds is enough for a start. */
@@ -92,13 +94,15 @@ export const serveInvitations = Effect.fnUntraced(
 /** Finds the reason why the link would be refused. The token stays valid then. */
 const obstacleTo = (
   request: JoinRequest,
-  { services }: Broker,
+  { engine, services }: Broker,
   { guard, membership, state }: ClusteredNode
 ): string | undefined => {
-  const { name, ownership } = services.settings.cluster
+  const { name } = services.settings.cluster
   if (state !== "member") return `that node has left its cluster. ${newInvitationHint}`
   if (request.cluster !== "" && request.cluster !== name) return `different cluster.name: the cluster has "${name}"`
-  if (request.ownership !== ownership) return `different cluster.ownership: the cluster has "${ownership}"`
+  if (request.ownership !== "database" && leaseOf(engine)?.isRequired === true) {
+    return `${reasonOf(Refusal.Ownership)}: ${detailOf(Refusal.Ownership)}`
+  }
   if (membership.present.some((one) => one === request.node || nodeOfWorker(one) === request.node)) {
     return `the cluster already has a node ${request.node}. Choose another name with --node-name.`
   }

@@ -1,4 +1,4 @@
-// The ownership with `cluster.ownership = "database"`. A row in the shared database names the owner of each session
+// The ownership of a cluster in PostgreSQL. A row in the shared database names the owner of each session
 // (store/shared/OwnerTable.ts), and each CONNECT claims that row (OwnerClaim.ts). The registry calls the methods of
 // RemoteSessions in its own turn, and they post their work. All other code runs in the cluster's turns.
 // Invariant: a durable client gets no session without the database, and no second one while its owner is out of reach.
@@ -274,6 +274,8 @@ interface Changeover extends ClusterContext {
   readonly log: EventLog
   /** The other members that gossip knows. Undefined while the node still looks for them. */
   readonly others: () => ReadonlyArray<string> | undefined
+  /** True for a linked member whose store is not in this database. A row with its name is outdated. */
+  readonly isOutside: (name: string) => boolean
   /** True for a member that may refuse this node as foreign. */
   readonly mayRefuse: (name: string) => boolean
   /** Ends the ownership by gossip, in a turn of the cluster. */
@@ -295,7 +297,7 @@ export const hasChangedOver = (stages: ReadonlyMap<string, Stage>): boolean =>
   [...stages.values()].some((stage) => stage > Stage.Registered)
 
 /**
- * Brings a node to the table of owners. While some member lacks the setting, gossip decides. Then all members pause
+ * Brings a node to the table of owners. While some member has its store elsewhere, gossip decides. Then all members pause
  * their claims, enter their sessions, and begin together. A member that has done so before begins at once.
  * Invariant: no member claims in the table before all members have entered their sessions.
  */
@@ -322,8 +324,10 @@ const behind = (stage: Stage) => (stages: ReadonlyMap<string, Stage>): ReadonlyA
 }
 
 /** Returns undefined while the node does not know all members. */
-const unregistered = ({ mayRefuse, others }: Changeover, stages: ReadonlyMap<string, Stage>) =>
-  hasChangedOver(stages) ? [...stages.keys()].filter(mayRefuse) : others()?.filter((name) => !stages.has(name))
+const unregistered = ({ isOutside, mayRefuse, others }: Changeover, stages: ReadonlyMap<string, Stage>) =>
+  hasChangedOver(stages)
+    ? [...stages.keys()].filter(mayRefuse)
+    : others()?.filter((name) => !stages.has(name) || isOutside(name))
 
 const awaitMembers = Effect.fnUntraced(function* (
   { log, table }: Changeover,
@@ -337,7 +341,7 @@ const awaitMembers = Effect.fnUntraced(function* (
     // A foreign node has logged its refusal instead.
     if (looks % stuckLooks === quietLooks && !(stage === Stage.Registered && hasChangedOver(stages))) {
       const message = stage === Stage.Registered
-        ? "cluster: gossip decides about sessions until all members have cluster.ownership"
+        ? "cluster: gossip decides about sessions until all members have their stores in this database"
         : "cluster: durable clients wait until all members have entered their sessions in the database"
       const fields = { waiting_for: names?.join(", ") ?? "the first link" }
       if (looks < stuckLooks) log.info(message, fields)
