@@ -14,6 +14,7 @@ import { uploadKind } from "../access/uploads/Upload.ts"
 import { userKind } from "../access/users/User.ts"
 import { userDeletionKind } from "../access/users/UserDeletions.ts"
 import { bridgeKind } from "../broker/session/bridges/BridgeRegister.ts"
+import { adoptionKind } from "../manage/cluster/Adoption.ts"
 import { vacancyKind } from "../manage/cluster/Vacancy.ts"
 import { revisionKindOf } from "../manage/config/stored/Revisions.ts"
 import { silenceKind } from "../manage/health/Silence.ts"
@@ -40,5 +41,6 @@ export const recordKinds: ReadonlyArray<RecordKind> = [
   bridgeKind,
   silenceKind,
   vacancyKind,
+  adoptionKind,
   ...features.flatMap(({ records = [] }) => records)
 ]

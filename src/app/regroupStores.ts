@@ -65,7 +65,8 @@ export const regroupStores = Effect.fnUntraced(function* (settings: Settings, re
 }, Effect.scoped)
 
 const rename = Effect.fnUntraced(function* (engine: Engine, { nextName }: StoreOwner) {
-  const records = [storedMemberRecord({ epoch: 0, since: 0, ...yield* readStoredMember(engine), name: nextName })]
+  const former = (yield* readStoredMember(engine)) ?? { name: nextName, epoch: 0, since: 0 }
+  const records = [storedMemberRecord({ origin: former.name, ...former, name: nextName })]
   yield* engine.commit({ ...noChanges, records }, engine.highest.committedAt)
 })
 

@@ -23,6 +23,8 @@ export const startNode = Effect.fnUntraced(
         settings.cluster.listen.startsWith("unix:") ? undefined : loaded.membership?.kept
       )
     }
+    const { StoreAdopter } = yield* Effect.promise(() => import("./cluster/adoption/StoreAdopter.ts"))
+    yield* StoreAdopter.start(broker, clusteredNode)
     if (engine === undefined || settings.store.engine !== "postgres") return broker
     const lease = leaseOf(engine)
     const [{ adoptMembers }, { gossipedStores }, { leasedStores }] = yield* Effect.promise(() =>

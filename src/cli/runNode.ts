@@ -1,6 +1,6 @@
 // Runs the node of this process: a broker, one worker, or the parent of workers. It starts the node a second time if
-// `emqttd ctl cluster invite` has to open the cluster port. If that second start fails, the node goes back to the
-// settings that it had.
+// `emqttd ctl cluster invite` has to open the cluster port, or after the adoption of its store. If that second start
+// fails, the node goes back to the settings that it had.
 import { Effect } from "effect"
 import { rmSync } from "node:fs"
 import { claimDataDirectory } from "../base/terminal/dataDirectory.ts"

@@ -22,6 +22,7 @@ import { hasSecret, nodeNameOf } from "../config/nodeAddresses.ts"
 import { secretFileWarnings } from "../config/secretFileWarnings.ts"
 import { isClustered } from "../config/sections/cluster.ts"
 import type { AnonymousAccess, Settings } from "../config/Settings.ts"
+import type { ClusteredNode } from "../manage/cluster/ClusteredNode.ts"
 import type { NodeSettings } from "../manage/config/stored/NodeSettings.ts"
 import { type HostProgram, noProgram } from "../manage/feature/HostProgram.ts"
 import type { HealthListener } from "../manage/health/nodeHealth.ts"
@@ -56,6 +57,7 @@ export interface RunningBroker {
   /** Fails when a part of the broker has crashed too often. */
   readonly run: Effect.Effect<never, unknown>
   readonly engine?: Pick<Engine, "whenLost"> | undefined
+  readonly clusteredNode?: Pick<ClusteredNode, "whenExpelled"> | undefined
 }
 
 /** Why the broker did not start: one line for the operator, and the exit code. */
@@ -109,10 +111,12 @@ export const start = <R>(startBroker: StartBroker, { again, hangUp, loaded, onRe
     const starting = startBroker(loaded, { program, offerShutdown: (offered) => shutdown = offered })
     const broker = yield* orExit(Effect.tapError(starting, logWarnings))
       .pipe(
+        Effect.raceFirst(Deferred.await(restart)),
         Effect.provideService(OnMigration, isWorker ? tellParentOfMigration : extendingStart(serviceEnvironment())),
         Effect.provideService(SumCheck, isSumHigh),
         Effect.provideService(AwaitWorkers, awaitOtherWorkers)
       )
+    if (!broker) return yield* stop(shutdown ?? Effect.void, stopMillis)
     changeLogLevel(broker.currentSettings.log.level)
     yield* logStart(broker, directory)
     const manager = yield* systemd(isWorker ? withoutManager : serviceEnvironment())
@@ -227,12 +231,15 @@ const logStart = Effect.fnUntraced(function* (broker: RunningBroker, directory: 
 })
 
 /** A broker that has lost its store has outdated sessions in its memory. Only a restart makes it useful again. */
-const exitWithoutStore = ({ engine }: RunningBroker) =>
-  Effect.catch(engine?.whenLost ?? Effect.never, ({ message }) =>
-    Effect.andThen(
-      Effect.logFatal("the broker has lost its store and stops", { reason: message }),
-      exitWith(ExitCode.InputOutput, [])
-    ))
+const exitWithoutStore = ({ clusteredNode, engine }: RunningBroker) =>
+  Effect.catch(
+    Effect.raceFirst(engine?.whenLost ?? Effect.never, clusteredNode?.whenExpelled ?? Effect.never),
+    ({ message }) =>
+      Effect.andThen(
+        Effect.logFatal("the broker has lost its store and stops", { reason: message }),
+        exitWith(ExitCode.InputOutput, [])
+      )
+  )
 
 /** Only for the person at the terminal. The link must not get into a log. */
 const showLoginLink = ({ loginLink }: RunningBroker) =>

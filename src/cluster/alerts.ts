@@ -149,6 +149,17 @@ export const memberDataLost: AlertKind = {
   isNamedByOperator: true
 }
 
+export const storeAdopted: AlertKind = {
+  name: "store_adopted",
+  severity: "warning",
+  title: "A node has set its adopted store aside",
+  advice: "The store may have messages that were acknowledged after the adopted copy was made. To keep them, run: " +
+    "emqttd store export FILE --data FOLDER. Then delete the folder.",
+  manual: "docs/operate/cluster.md#if-an-adopted-store-reappears",
+  ends: "check",
+  concern: "member"
+}
+
 export const clusterTrouble: AlertKind = {
   name: "cluster_trouble",
   severity: "warning",

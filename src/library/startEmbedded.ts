@@ -135,7 +135,8 @@ const mayWriteFiles = (settings: Settings): boolean =>
 /** Runs until the host program asks for the end, then shuts the broker down. Fails if the broker cannot continue. */
 const live = Effect.fnUntraced(function* (node: Node, asked: Promise<void>, publisher: OwnPublisher) {
   // A broker that has lost its store has outdated sessions in its memory.
-  yield* Effect.raceAllFirst([Effect.promise(() => asked), node.run, node.engine?.whenLost ?? Effect.never])
+  const losses = [node.engine?.whenLost ?? Effect.never, node.clusteredNode?.whenExpelled ?? Effect.never]
+  yield* Effect.raceAllFirst([Effect.promise(() => asked), node.run, ...losses])
   const { shutdownDelayMillis, shutdownTimeoutMillis } = node.currentSettings.node
   yield* Effect.timeoutOption(Effect.promise(() => publisher.finish()), shutdownTimeoutMillis)
   const done = yield* Effect.timeoutOption(node.shutdown, shutdownDelayMillis + shutdownTimeoutMillis)

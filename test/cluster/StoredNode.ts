@@ -1,6 +1,7 @@
 // A node as a real process whose stores outlive it: it can start again with another number of workers. And devices that
 // sleep on such nodes while messages wait for them.
 import { assert } from "@effect/vitest"
+import { spawnSync } from "node:child_process"
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
@@ -54,7 +55,19 @@ export class StoredNode implements Disposable {
 
   /** Runs the command in the process of the test. */
   run(...command: ReadonlyArray<string>): Promise<Ended> {
-    return runInProcess([...command, "--data", this.data, ...this.args])
+    return this.runOn(this.data, ...command)
+  }
+
+  runOn(data: string, ...command: ReadonlyArray<string>): Promise<Ended> {
+    return runInProcess([...command, "--data", data, ...this.args])
+  }
+
+  /** Ends the parent and all workers at once, as the loss of the machine does. */
+  async kill(): Promise<void> {
+    const { ended, pid } = this.running ?? assert.fail("the node does not run")
+    const workers = spawnSync("pgrep", ["-P", String(pid)], { encoding: "utf8" }).stdout.match(/\d+/g) ?? []
+    for (const one of [pid, ...workers]) process.kill(Number(one), "SIGKILL")
+    await ended
   }
 
   /** Returns the output of a command that has to succeed. */

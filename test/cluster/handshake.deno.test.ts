@@ -32,6 +32,8 @@ const identity = (name: string, given: Partial<Identity> = {}): Identity => ({
   database: "",
   standing: "",
   clusterVersion: 2,
+  wanted: "",
+  store: "",
   ...given
 })
 

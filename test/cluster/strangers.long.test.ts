@@ -32,7 +32,9 @@ const hello = (node: ClusterNode, lowest: number, highest: number): Promise<Buff
       secretFile: "",
       database: "",
       standing: "",
-      clusterVersion: lowest
+      clusterVersion: lowest,
+      wanted: "",
+      store: ""
     })
     const header = Buffer.alloc(5)
     header.writeUInt32BE(body.length + 1, 0)

@@ -1,6 +1,6 @@
 // Makes a node that can join its cluster. It starts the parts that move sessions and copy state between the nodes, and
 // reads their records from the store. The first link comes up only in `connect`.
-import { Effect, type Scope } from "effect"
+import { Effect, Fiber, type Scope } from "effect"
 import { nextBeat } from "../../base/otp/beats.ts"
 import type { TreeNode } from "../../base/otp/Supervisor.ts"
 import type { Timed } from "../../base/otp/TimerWheel.ts"
@@ -8,6 +8,7 @@ import { untilNone } from "../../base/otp/until.ts"
 import { markManagementPort } from "../../base/platform/outbound/addressGuard.ts"
 import { tcp } from "../../base/platform/runtimeTcp.ts"
 import { hostPort, unixPath } from "../../base/platform/Tcp.ts"
+import { SetOnce } from "../../base/std/hooks.ts"
 import type { ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
 import { ClusterFailed } from "../../cluster/ClusterFailed.ts"
 import { ackKind, DelayedHandOver, intentKind } from "../../cluster/DelayedHandOver.ts"
@@ -17,14 +18,23 @@ import { RouteBarrier } from "../../cluster/routes/RouteBarrier.ts"
 import { clusterAdvertises, clusterListensOn } from "../../config/nodeAddresses.ts"
 import { nodeAddressOf } from "../../config/sections/cluster.ts"
 import { withClusterSocket } from "../../config/workerSettings.ts"
-import type { ClusteredNode, PreparedNode, RestoredNode } from "../../manage/cluster/ClusteredNode.ts"
+import { adoptionKind } from "../../manage/cluster/Adoption.ts"
+import {
+  type ClusteredNode,
+  type PreparedNode,
+  RecoveryHost,
+  type RestoredNode
+} from "../../manage/cluster/ClusteredNode.ts"
 import type { Extensions } from "../../manage/feature/Extensions.ts"
+import type { HostProgram } from "../../manage/feature/HostProgram.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, StoreFailure } from "../../store/Engine.ts"
 import { leaseOf } from "../../store/shared/HeldLease.ts"
 import type { HandOver, Receivers } from "../../store/StoredState.ts"
 import type { Core } from "../start/startCore.ts"
 import type { DurableStore } from "../store/openStore.ts"
+import { obeyGate } from "./adoption/obeyGate.ts"
+import { StoreGate } from "./adoption/StoreGate.ts"
 import { Leaving, type StartedBroker } from "./handOver/Leaving.ts"
 import { queueHandOvers } from "./handOver/queueHandOvers.ts"
 import { replicaHandOvers } from "./handOver/replicaHandOvers.ts"
@@ -38,9 +48,9 @@ import { startTakeover } from "./startTakeover.ts"
 
 interface NodeNeeds {
   readonly store: DurableStore
-  readonly isRegrouping: boolean
   readonly replicated: ReplicatedParts
   readonly extensions: Extensions
+  readonly program: HostProgram
   readonly started: StartedBroker
 }
 
@@ -51,14 +61,14 @@ const tickMillisFor = (peers: number): number => peers < 16 ? 100 : 200
 export const makeClusteredNode = Effect.fnUntraced(function* (
   prepared: PreparedNode,
   core: Core,
-  { extensions, isRegrouping, replicated, started, store }: NodeNeeds
+  { extensions, program, replicated, started, store }: NodeNeeds
 ): Effect.fn.Return<ClusteredNode, StoreFailure, Scope.Scope> {
   const { lifecycle, links, membership, routes } = prepared
   const { services, sessions } = core
   const lease = leaseOf(store.engine)
   const replicas = makeReplicas(prepared, services, replicated, sessions.bridges)
   const moves = yield* startTakeover(prepared, core, lease, replicas.retained)
-  const storeReplicas = yield* startStoreReplicas(prepared, core, store, isRegrouping)
+  const storeReplicas = yield* startStoreReplicas(prepared, core, store, program.isRegrouping === true)
   const node: RestoredNode = { ...prepared, ...replicas, ...moves, storeReplicas }
   const streams = yield* shareStreams(node, services, store)
   yield* startReplication(node, services, store)
@@ -100,6 +110,8 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
     get state() {
       return lifecycle.state
     },
+    ...yield* startGate(node, services, replicated, program),
+    adopter: new SetOnce(),
     outboxes,
     routeBarrier,
     leaving,
@@ -119,10 +131,21 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
   }
 })
 
-const connect = Effect.fnUntraced(function* (
-  { cluster, links, membership, transport }: PreparedNode,
-  { root, services: { log, scheduler, settings, wheel } }: Core
+const startGate = Effect.fnUntraced(function* (
+  node: RestoredNode,
+  { log, scheduler, settings }: ConnectionServices,
+  { records }: ReplicatedParts,
+  program: HostProgram
 ) {
+  const [adoptions, host] = [records.of(adoptionKind), yield* RecoveryHost]
+  const gate = new StoreGate(node, { adoptions, host, log, now: () => scheduler.now })
+  node.links.gate.set(gate)
+  node.cluster.add(gate)
+  const obeying = yield* Effect.forkScoped(obeyGate(gate, settings.node.dataDir, log, program))
+  return { gate, whenExpelled: Fiber.join(obeying) }
+})
+
+const listen = Effect.fnUntraced(function* ({ links, transport }: PreparedNode, { services: { settings } }: Core) {
   const { host, port } = clusterListensOn(withClusterSocket(settings))
   const carrier = unixPath(host) === undefined ? transport.tcp : tcp
   const listener = yield* carrier.listen({ address: host, port, backlog: 511, unixMode: 0o600 }, links.handlers).pipe(
@@ -130,7 +153,24 @@ const connect = Effect.fnUntraced(function* (
   )
   yield* markManagementPort(listener.port)
   const advertised = clusterAdvertises(withClusterSocket(settings), listener.port)
-  membership.announce(hostPort(advertised.host, advertised.port))
+  return { address: hostPort(host, listener.port), advertised: hostPort(advertised.host, advertised.port) }
+})
+
+/** A recovery broker shares the port of its host, which every firewall between the nodes lets through. */
+const listenAsGuest = ({ links }: PreparedNode, { links: { guests }, membership }: ClusteredNode) => {
+  const advertised = membership.table.get(membership.self)?.address ?? ""
+  return Effect.acquireRelease(
+    Effect.sync(() => guests.set(links.self.name, links)),
+    () => Effect.sync(() => guests.delete(links.self.name))
+  ).pipe(Effect.as({ address: advertised, advertised }))
+}
+
+const connect = Effect.fnUntraced(function* (node: PreparedNode, core: Core) {
+  const { cluster, links, membership } = node
+  const { root, services: { log, scheduler, settings, wheel } } = core
+  const host = yield* RecoveryHost
+  const addresses = yield* host === undefined ? listen(node, core) : listenAsGuest(node, host)
+  membership.announce(addresses.advertised)
   const peers = settings.cluster.peers.map(nodeAddressOf).filter((address) => address !== undefined)
   links.dialer.add(peers, scheduler.now)
   const timer: Timed = {
@@ -155,12 +195,7 @@ const connect = Effect.fnUntraced(function* (
     start: cluster,
     inspect: (limit) => linksAsTree(links, limit)
   })
-  log.info("cluster: listening", {
-    node: settings.node.name,
-    cluster: settings.cluster.name,
-    address: hostPort(host, listener.port),
-    advertised: hostPort(advertised.host, advertised.port)
-  })
+  log.info("cluster: listening", { node: settings.node.name, cluster: settings.cluster.name, ...addresses })
 })
 
 const linksAsTree = (links: Links, limit: number): Pick<TreeNode, "children" | "omitted"> => {

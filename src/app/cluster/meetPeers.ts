@@ -28,6 +28,7 @@ export const meetPeers = Effect.fnUntraced(function* (node: ClusteredNode, setti
   const isRefused = () =>
     [...dialer.targets].some(({ name = "", refusal }) => refusal === Refusal.Name && !peers.has(name))
   if (isRefused()) yield* Effect.timeoutOption(until(() => !isRefused()), formerLinkMillis)
+  yield* Effect.raceFirst(until(() => node.gate.closedBecause === undefined), node.whenExpelled)
   const unknown = () => [...peers.keys()].filter((name) => !routes.knows(name))
   yield* untilNone(() => unknown().length, routesMillis)
   // The replica of a small store is made in a moment. The first acknowledgements then have two copies too.

@@ -34,7 +34,7 @@ import { otherNodes, serveOtherNodes } from "../../manage/server/requestsBetween
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
 import { type HeldLease, leaseOf } from "../../store/shared/HeldLease.ts"
-import { readStoredMember, storedMemberRecord } from "../../store/workers/storedMember.ts"
+import { readStoredMember, startedMember, storedMemberRecord } from "../../store/workers/storedMember.ts"
 import type { Foundation } from "../start/makeFoundation.ts"
 import { thisNode } from "../start/startSystemTopics.ts"
 import type { DurableStore } from "../store/openStore.ts"
@@ -73,11 +73,12 @@ export const prepareNode = Effect.fnUntraced(function* (
   }
   const node = yield* makeParts({ ...foundation, ...ofVersion, journal, core, epoch }, lease, data)
   yield* restoreClusterTime(node.time, store)
-  const since = former === undefined || former.since === "restored" ? epoch : former.since
-  const { key, kind, value } = storedMemberRecord({ ...node.links.self, since })
+  const storedMember = startedMember(former, node.links.self.name, epoch)
+  const { since } = storedMember
+  const { key, kind, value } = storedMemberRecord(storedMember)
   const batch = journal.putRecord(kind, key, value)
   if (lease === undefined) node.routes.parts.replaced.start({ since, start: epoch, former: former?.epoch ?? 0 }, batch)
-  return { ...node, recordTimestamps, since }
+  return { ...node, recordTimestamps, storedMember }
 })
 
 interface NodeNeeds extends VersionNeeds {
@@ -88,7 +89,7 @@ const makeParts = Effect.fnUntraced(function* (
   needs: NodeNeeds,
   lease: HeldLease | undefined,
   data: OwnData | undefined
-): Effect.fn.Return<Omit<PreparedNode, "recordTimestamps" | "since">, ClusterFailed> {
+): Effect.fn.Return<Omit<PreparedNode, "recordTimestamps" | "storedMember">, ClusterFailed> {
   const { core, counters, log, scheduler, settings } = needs
   const { cluster, guard, lifecycle, links, membership, transport, version } = yield* makeLinksAndMembership(
     needs,

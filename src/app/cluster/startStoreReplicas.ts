@@ -42,7 +42,7 @@ export const startStoreReplicas = Effect.fnUntraced(function* (
     files,
     counters,
     log,
-    since: node.since,
+    since: node.storedMember.since,
     stores: Math.max(1, settings.node.workers),
     now: () => scheduler.now,
     fork: (work) =>

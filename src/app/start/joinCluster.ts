@@ -21,12 +21,11 @@ export type Joined = Effect.Success<ReturnType<typeof joinCluster>>
 
 export const prepareToJoin = Effect.fnUntraced(
   function* (made: Made, recovery: Effect.Success<ReturnType<typeof restoreFromStore>>) {
-    const { core, isRecovery, node: { extensions }, prepared, replicated, store } = made
+    const { core, isRecovery, node: { extensions, program }, prepared, replicated, store } = made
     made.health.finished("recovery")
     const sys = startSystemTopics(core, prepared)
     const started = new SetOnce<NodeParts>()
-    const { isRegrouping = false } = made.node.program
-    const needs = { store, isRegrouping, replicated, extensions, started: () => started.value }
+    const needs = { store, replicated, extensions, program, started: () => started.value }
     const clusteredNode = prepared && (yield* (yield* loadCluster).makeClusteredNode(prepared, core, needs))
     const node = withParts(made.node, {
       clusteredNode,

@@ -34,7 +34,8 @@ export const makeListeners = Effect.fn("makeListeners")(function* (
     if (shutdown.hasBegun) return unavailable("the server is shutting down")
     if (losses.isLocked) return unavailable(lockReason)
     if (clusteredNode === undefined) return undefined
-    if (catchUp.closedBecause !== undefined) return unavailable(catchUp.closedBecause)
+    const wait = clusteredNode.gate.closedBecause ?? catchUp.closedBecause
+    if (wait !== undefined) return unavailable(wait)
     if (settings.cluster.minority === "refuse" && isInMinority(clusteredNode)) {
       return unavailable("this node sees no majority of its cluster")
     }

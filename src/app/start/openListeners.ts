@@ -72,7 +72,8 @@ export const openManagement = Effect.fnUntraced(function* (joined: Joined, broke
 const closedBecause = (broker: RunningNode, shutdown: Shutdown): string | undefined => {
   if (shutdown.isAnnounced) return "the broker shuts down"
   if (broker.losses.isLocked) return lockReason
-  if (broker.catchUp.closedBecause !== undefined) return broker.catchUp.closedBecause
+  const wait = broker.clusteredNode?.gate.closedBecause ?? broker.catchUp.closedBecause
+  if (wait !== undefined) return wait
   if (isOutOfCluster(broker.clusteredNode)) return leavingReason
   if (broker.addresses.length === 0) return "no MQTT listener is open"
   const { worker } = broker.services.settings.node

@@ -2,11 +2,13 @@
 import { Effect } from "effect"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { nodeNameOf } from "../../config/nodeAddresses.ts"
+import { isClustered } from "../../config/sections/cluster.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { RecoveryDetails } from "../../manage/cluster/ClusteredNode.ts"
 import { hasHadStored, readDeferredHttp } from "../../manage/config/stored/appliedFile.ts"
 import type { StoreParts } from "../../manage/server/NodeParts.ts"
 import { adminSocketPath, claimAdminSocket } from "../../manage/server/socket.ts"
+import { raisedBeside } from "../../metrics/generalAlerts.ts"
 import type { OpenEngine } from "../../store/Engine.ts"
 import { readAccessRules } from "../access/startAccess.ts"
 import { alertKinds } from "../alertKinds.ts"
@@ -17,7 +19,7 @@ import { NodeHealth } from "../http/NodeHealth.ts"
 import { recordKinds } from "../recordKinds.ts"
 import { loadStoredSettings } from "../settings/loadStoredSettings.ts"
 import { openStore } from "../store/openStore.ts"
-import { makeFoundation, withSettings } from "./makeFoundation.ts"
+import { type Foundation, makeFoundation, withSettings } from "./makeFoundation.ts"
 
 /** If a cluster node has no name, its name is made from its address. */
 export const withNodeName = (settings: Settings): Settings => ({
@@ -45,12 +47,22 @@ export const openNode = Effect.fnUntraced(function* (base: LoadedSettings, openE
   const deferred = yield* readDeferredHttp(ofFile.node.dataDir)
   const http = hasHttp ? yield* HttpListeners.open(early, health, deferred) : undefined
 
+  if (openEngine === undefined && ofFile.store.engine === "sqlite") yield* setAdoptedStoreAside(early)
   const store = yield* openStore(early, openEngine)
   const { clock, log } = early
   const { engine, journal, losses } = store
   const node: StoreParts = { alertKinds, clock, currentSettings: ofFile, engine, journal, log, losses, recordKinds }
   const isRecovery = (yield* RecoveryDetails) !== undefined
   return { isRecovery, adminSocket, base, deferred, early, earlyRules, health, http, keysInFile, node, store }
+})
+
+/** Without a cluster, the store can harm no other node. An operator may start it in order to look into it. */
+const setAdoptedStoreAside = Effect.fnUntraced(function* ({ log, settings }: Foundation) {
+  if (!isClustered(settings.cluster)) return
+  const { setAsideIfAdopted } = yield* Effect.promise(() => import("../../store/sqlite/adoptedStores.ts"))
+  const folder = yield* setAsideIfAdopted(settings.node.dataDir)
+  if (folder === undefined) return
+  log.warning("store: the cluster has adopted it, so the node begins with an empty one", { folder }, raisedBeside)
 })
 
 export const addStoredSettings = Effect.fnUntraced(function* (

@@ -194,13 +194,14 @@ export const runWorkers = (
       for (let worker = 1; worker <= workers; worker++) start(worker)
       yield* Effect.forkScoped(Effect.forever(Effect.map(hangUp, () => pool.forEach((one) => one.hangUp()))))
       const failed = yield* Effect.raceFirst(
-        Effect.as(Deferred.await(allReady), undefined),
+        Effect.as(Effect.raceFirst(Deferred.await(allReady), Deferred.await(restartAll)), undefined),
         Queue.take(endings)
       )
       if (failed !== undefined) {
         yield* stopWorkers
         return yield* exitWith(failed.code ?? ExitCode.Crash, [])
       }
+      if (!isComplete) return yield* stopWorkers
       yield* manager.ready(`${workers} workers listen`)
       yield* Effect.logInfo("all workers are ready", { workers, milliseconds: Math.round(performance.now()) })
       onReady()

@@ -76,6 +76,11 @@ export class ReplacedStores implements BusPart, MembersListener {
     return store !== undefined
   }
 
+  /** Identifies the store with which the peer has last had a link. Undefined if it is not known. */
+  sinceOf(peer: string): number | undefined {
+    return this.known.get(peer)?.since
+  }
+
   /** True while the peer must not get its kept messages. */
   holds(peer: string): boolean {
     return this.suspects.has(peer)

@@ -92,7 +92,8 @@ export class Dialer {
   /** Sets the address of a member. Undefined if the node is no longer a member. */
   member(name: string, address: NodeAddress | undefined, now: number): void {
     const known = this.members.get(name)
-    if (known !== undefined && address !== undefined && keyOf(known.address) === keyOf(address)) return
+    // Another node may have responded at this address, such as the host of a recovery broker that had ended.
+    if (known?.name === name && address !== undefined && keyOf(known.address) === keyOf(address)) return
     known?.attempt?.()
     if (address === undefined) this.members.delete(name)
     else this.members.set(name, target(address, name, true, now + this.delayFor(name)))

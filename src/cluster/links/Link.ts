@@ -24,6 +24,7 @@ import {
   isProof,
   leadingVersions,
   longestHandshakeFrame,
+  needsProof,
   peerOf,
   proofOf,
   readChallenge,
@@ -69,8 +70,20 @@ export interface FrameTranslation {
   incoming(body: Buffer): Buffer
 }
 
+/** Decides whether the store of an authenticated node may serve. */
+export interface LinkGate {
+  /** What this node says about its own store. */
+  readonly claim: string
+  objection(theirs: Pick<Identity, "epoch" | "name" | "store">): Objection | undefined
+  /** Called when the gate of another node has refused this one. */
+  refusedBy(name: string, code: number, detail: string): void
+}
+
 export interface LinkOwner {
   readonly guard: LinkGuard | undefined
+  readonly gate: SetOnce<LinkGate>
+  /** Begins a link for the recovery broker with this name on the socket. Undefined if this node hosts none. */
+  linkOfGuest(name: string, socket: TcpSocket): Link | undefined
   /** Returns the identity of this node for a new link, with a new nonce. */
   identify(role: Role, socket: TcpSocket): Identity
   /**
@@ -153,6 +166,8 @@ export class Link {
   /** The acceptor expects one of these proofs. */
   private expected: ReadonlyArray<{ readonly secret: string; readonly proof: Buffer }> = []
   private invitation: Exchange<void> | undefined = undefined
+  /** The link of a recovery broker that has taken the socket over. It gets the socket's events. */
+  private successor: Link | undefined = undefined
   private translations: ReadonlyMap<number, FrameTranslation> | undefined = undefined
   private inbox: Array<Buffer> = []
   private inboxed = 0
@@ -169,14 +184,14 @@ export class Link {
   private receivedBefore = 0
   private deliveredBefore = 0
 
-  constructor(owner: LinkOwner, role: Role, socket: TcpSocket, now: number) {
+  constructor(owner: LinkOwner, role: Role, socket: TcpSocket, now: number, wanted = "") {
     this.owner = owner
     this.role = role
     this.socket = socket
     this.writer = socket
     this.openedAt = this.lastHeard = this.lastSpoke = now
     this.queue = new SendQueue(owner.maxSendQueueBytes, 0)
-    this.ours = owner.identify(role, socket)
+    this.ours = { ...owner.identify(role, socket), wanted }
     this.said = identityBody(this.ours)
     if (role === "initiator") this.say(FrameKind.Hello, this.said)
   }
@@ -193,6 +208,7 @@ export class Link {
   // Called by the socket's handlers.
 
   onChunk(chunk: Buffer): void {
+    if (this.successor !== undefined) return this.successor.onChunk(chunk)
     if (this.phase === "closed") return
     this.inbox.push(chunk)
     this.inboxed += chunk.length
@@ -204,11 +220,13 @@ export class Link {
   }
 
   onDrain(): void {
+    if (this.successor !== undefined) return this.successor.onDrain()
     this.queue.drained()
     this.owner.unflushed(this)
   }
 
   onClose(error: string | undefined): void {
+    if (this.successor !== undefined) return this.successor.onClose(error)
     this.gone = true
     if (this.reason === "") this.reason = error ?? "closed by the other node"
     this.owner.woken(this)
@@ -300,10 +318,10 @@ export class Link {
   refuse(code: Refusal, now: number, detail = detailOf(code)): void {
     if (this.phase === "closed") return
     const { secret } = this
-    const isProved = code === Refusal.Foreign && secret !== undefined
+    const isProved = needsProof(code) && secret !== undefined
     const proof = isProved ? refusalProofOf(secret, detail, ...this.transcript) : undefined
     this.say(FrameKind.Refused, refusedBody(code, detail, proof))
-    if (isProved) this.refusedAsForeign(detail)
+    if (isProved && code === Refusal.Foreign) this.refusedAsForeign(detail)
     this.owner.refused(this, true, code, detail)
     this.close("refused", now)
   }
@@ -353,6 +371,8 @@ export class Link {
     const hello = Buffer.from(body)
     if (!this.hasCommonVersion(hello)) return
     const theirs = Identity.read(hello)
+    this.successor = this.gone ? undefined : this.owner.linkOfGuest(theirs.wanted, this.socket)
+    if (this.successor !== undefined) return this.passOn(this.successor, hello)
     this.theirs = theirs
     if (!this.passesFirstSight(theirs)) return
     this.owner.greeted(this)
@@ -365,6 +385,14 @@ export class Link {
       FrameKind.Challenge,
       challengeBody(this.said, known.map((one) => proofOf(one, "acceptor", hello, this.said)))
     )
+  }
+
+  /** An initiator sends nothing between its Hello and the Challenge, so no input is left here. */
+  private passOn(successor: Link, hello: Buffer): void {
+    const head = new BodyWriter(frameHeaderBytes).uint32(hello.length + 1).uint8(FrameKind.Hello).written()
+    successor.onChunk(Buffer.concat([head, hello]))
+    this.gone = true
+    this.close("it is for a recovery broker", this.lastHeard)
   }
 
   /**
@@ -430,7 +458,8 @@ export class Link {
   private passesGuard(): boolean {
     const { ours, owner, theirs } = this
     const objection = theirs &&
-      (owner.versionObjection(theirs, peerOf(ours, theirs)) ?? owner.guard?.objection(theirs.name, theirs.standing))
+      (owner.versionObjection(theirs, peerOf(ours, theirs)) ?? owner.guard?.objection(theirs.name, theirs.standing) ??
+        owner.gate.value?.objection(theirs))
     if (objection !== undefined) this.refuse(objection.code, this.lastHeard, objection.detail)
     return objection === undefined
   }
@@ -484,13 +513,13 @@ export class Link {
 
   private refusedBy(body: Buffer): void {
     const { code, detail, proof } = readRefused(body)
-    if (code === Refusal.Foreign) {
+    if (needsProof(code)) {
       const secrets = this.secret === undefined ? this.expected.map(({ secret }) => secret) : [this.secret]
-      // The detail tells the operator to archive data, so it must come from a node that knows the secret.
       if (!secrets.some((secret) => isProof(proof, refusalProofOf(secret, detail, ...this.transcript)))) {
         throw new RangeError("a refusal without a proof")
       }
-      this.refusedAsForeign(detail)
+      if (code === Refusal.Foreign) this.refusedAsForeign(detail)
+      else this.owner.gate.value?.refusedBy(this.theirs?.name ?? "", code, detail)
     }
     this.owner.refused(this, false, code, detail)
     this.close("refused by the other node", this.lastHeard)

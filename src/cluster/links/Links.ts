@@ -16,7 +16,16 @@ import { clusterTrouble, linkRefused } from "../alerts.ts"
 import type { Bus, FrameKind, Parts, Peer } from "../Bus.ts"
 import type { Carrier } from "../Cluster.ts"
 import { Dialer, keyOf, type Target } from "./Dialer.ts"
-import { type Identity, nonceBytes, reasonOf, Refusal, type Role, type Versions, versionsSpoken } from "./handshake.ts"
+import {
+  type Identity,
+  isOfGate,
+  nonceBytes,
+  reasonOf,
+  Refusal,
+  type Role,
+  type Versions,
+  versionsSpoken
+} from "./handshake.ts"
 import { lastBytesMillis, Link, type LinkGuard, type LinkOwner, type Objection } from "./Link.ts"
 import { type LocalSecret, readLocalSecret } from "./localSecret.ts"
 import { PendingHandshakes } from "./PendingHandshakes.ts"
@@ -37,6 +46,9 @@ const windowBytes = 4 * 1024 * 1024
  * bounded.
  */
 const bytesPerTurn = 64 * 1024
+
+/** A node that waits for an adoption asks again after the back-off for this many failures. */
+const failuresOfAWait = 2
 
 /** The log line and reason for both cases, with and without TLS. */
 export const tooManyHandshakes = {
@@ -86,7 +98,7 @@ export interface LinksOptions {
 export class Links implements Bus, Carrier, LinkOwner, Task {
   readonly self: Peer
   readonly peers = new Map<string, Peer>()
-  readonly identity: Omit<Identity, "nonce" | "isProtected" | "secretFile" | "standing" | "clusterVersion">
+  readonly identity: Omit<Identity, "nonce" | "isProtected" | "secretFile" | "standing" | "clusterVersion" | "store">
   readonly maxFrameBytes: number
   readonly maxSendQueueBytes: number
   readonly dialer: Dialer
@@ -98,6 +110,9 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
   tls: ClientTls | undefined
   /** Undefined while the node takes no tokens, for example during its start. */
   readonly invited: LinkOwner["invited"] = new SetOnce()
+  readonly gate: LinkOwner["gate"] = new SetOnce()
+  /** The links of the recovery brokers in this process, by their names. Other nodes reach them at this node's port. */
+  readonly guests = new Map<string, Links>()
   private readonly options: LinksOptions
   private readonly all = new Set<Link>()
   private readonly pending: PendingHandshakes<Link>
@@ -128,7 +143,8 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
       instance: randomBytes(16),
       window: windowBytes,
       program: options.program ?? "",
-      database: options.database ?? ""
+      database: options.database ?? "",
+      wanted: ""
     }
     this.dialer = new Dialer({
       self: name,
@@ -152,9 +168,14 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
       nonce: randomBytes(nonceBytes),
       standing: this.guard?.standing ?? "",
       clusterVersion: this.options.clusterVersion?.() ?? 0,
+      store: this.gate.value?.claim ?? "",
       isProtected: this.tls !== undefined || remotePort === 0,
       secretFile: isNamed ? this.options.localSecret.file : ""
     }
+  }
+
+  linkOfGuest(name: string, socket: TcpSocket): Link | undefined {
+    return this.guests.get(name)?.accepted(socket)
   }
 
   versionObjection(theirs: Identity, peer: Peer): Objection | undefined {
@@ -415,15 +436,22 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
       return this.dialer.reached(target, this.options.scheduler.now)
     }
     const reason = detail === "" ? reasonOf(code) : `${reasonOf(code)}: ${detail}`
-    if (byUs) this.options.counters.cluster_links_refused_total++
-    this.options.log.warning(byUs ? "cluster: node refused" : "cluster: refused by a node", {
+    const text = byUs ? "cluster: node refused" : "cluster: refused by a node"
+    const fields = {
       address: target === undefined ? addressOf(link.socket) : keyOf(target.address),
       node: link.theirs?.name,
       reason,
       ...(link.hint === "" ? {} : { hint: link.hint })
-    }, linkRefused)
+    }
+    // The refused node resolves these by itself, and its gate logs the steps.
+    if (isOfGate(code)) this.options.log.debug(text, fields)
+    else {
+      if (byUs) this.options.counters.cluster_links_refused_total++
+      this.options.log.warning(text, fields, linkRefused)
+    }
     if (target === undefined) return
     this.targets.delete(link)
+    if (code === Refusal.Adopting) target.failures = Math.min(target.failures, failuresOfAWait)
     this.dialer.failed(target, reason, this.options.scheduler.now, byUs ? undefined : code)
   }
 
@@ -451,8 +479,8 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
     this.pending.remove(link)
   }
 
-  private begin(role: "acceptor" | "initiator", socket: TcpSocket): Link {
-    const link = new Link(this, role, socket, this.options.scheduler.refresh())
+  private begin(role: "acceptor" | "initiator", socket: TcpSocket, wanted?: string): Link {
+    const link = new Link(this, role, socket, this.options.scheduler.refresh(), wanted)
     this.all.add(link)
     return link
   }
@@ -465,7 +493,7 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
       {
         ...this.handlers,
         open: (socket) => {
-          link = this.begin("initiator", socket)
+          link = this.begin("initiator", socket, target.isMember ? target.name : "")
           this.targets.set(link, target)
           return link
         }

@@ -57,7 +57,11 @@ export const Identity = Layout.struct({
   /** Says where the data of the node comes from (JoinGuard.ts). "" among the workers of a single node. */
   standing: Layout.text,
   /** The version of the node's cluster (ClusterVersion.ts). Version 2 of the protocol lacks this field. */
-  clusterVersion: Layout.optional(Layout.uint16, 0)
+  clusterVersion: Layout.optional(Layout.uint16, 0),
+  /** The member that an initiator dials, if it knows one. A recovery broker shares the port of its host. */
+  wanted: Layout.optional(Layout.text, ""),
+  /** Says which store the node has (`LinkGate`). */
+  store: Layout.optional(Layout.text, "")
 })
 export type Identity = Layout.Type<typeof Identity>
 
@@ -78,9 +82,19 @@ export const Refusal = {
   Adopted: 10,
   Ownership: 11,
   Database: 12,
-  Foreign: 13
+  Foreign: 13,
+  StoreAdopted: 14,
+  Adopting: 15,
+  /** The detail is the epoch that the next start has to exceed. */
+  Outdated: 16
 } as const
 export type Refusal = (typeof Refusal)[keyof typeof Refusal]
+
+export const isOfGate = (code: number): boolean =>
+  code === Refusal.StoreAdopted || code === Refusal.Adopting || code === Refusal.Outdated
+
+/** These make the refused node or its operator act, so they must come from a node that knows the secret. */
+export const needsProof = (code: number): boolean => code === Refusal.Foreign || isOfGate(code)
 
 const reasons: { readonly [code: number]: string } = {
   [Refusal.Version]: "no common version of the protocol between nodes",
@@ -95,7 +109,10 @@ const reasons: { readonly [code: number]: string } = {
   [Refusal.Adopted]: "another member has adopted the sessions of the node, so it has to be restarted",
   [Refusal.Ownership]: "only one of the nodes uses a shared database",
   [Refusal.Database]: "store.url names another database",
-  [Refusal.Foreign]: "foreign node"
+  [Refusal.Foreign]: "foreign node",
+  [Refusal.StoreAdopted]: "the cluster has adopted the store of the node",
+  [Refusal.Adopting]: "the node has to wait for the adoption of its former store",
+  [Refusal.Outdated]: "the node has started before the recovery broker of its former store"
 }
 
 export const reasonOf = (code: number): string => reasons[code] ?? `reason ${code}`

@@ -85,6 +85,11 @@ export class JoinGuard implements BusPart, LinkGuard {
     return this.provenance.horizon
   }
 
+  /** True if a store with these marks has been in this cluster. */
+  hasMarkOf(marks: ReadonlyArray<string>): boolean {
+    return overlap(marks, this.asMember.marks)
+  }
+
   /** Call this before tombstones are dropped. */
   raiseHorizon({ node, time }: Timestamp): void {
     if (time > (this.horizon?.time ?? 0)) this.keep({ ...this.provenance, horizon: { time, node } })

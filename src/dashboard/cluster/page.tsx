@@ -110,6 +110,6 @@ optionalFeatures.add({
   signs: [settingsBelow("cluster"), { path: "status", isIn: ({ nodes }: JointStatus) => nodes !== undefined }],
   settings: /^cluster\.|^node\.(?:name|workers?)$/,
   alertKinds:
-    /^(?:cluster|member|forward|outbox|replica)_|_differ$|^(?:link_refused|session_replaced|watch_incomplete)$/,
+    /^(?:cluster|member|forward|outbox|replica)_|_differ$|^(?:link_refused|session_replaced|store_adopted|watch_incomplete)$/,
   link: { words: /cluster|\bnodes?$/i, text: t.add, open: () => go("cluster") }
 }, 20)

@@ -3,6 +3,7 @@
 import { Context, type Effect, type Scope } from "effect"
 import type { ClientTls } from "../../base/platform/outbound/connect.ts"
 import type { Tcp } from "../../base/platform/Tcp.ts"
+import type { SetOnce } from "../../base/std/hooks.ts"
 import type { Examination } from "../../broker/listener/certificates/TlsSetup.ts"
 import type { BridgePlacement } from "../../cluster/BridgePlacement.ts"
 import type { Cluster } from "../../cluster/Cluster.ts"
@@ -11,6 +12,7 @@ import type { BacklogMerge } from "../../cluster/forward/BacklogMerge.ts"
 import type { HybridClock } from "../../cluster/HybridClock.ts"
 import type { Introductions, NodeDetails } from "../../cluster/Introductions.ts"
 import type { Target } from "../../cluster/links/Dialer.ts"
+import type { LinkGate } from "../../cluster/links/Link.ts"
 import type { Links } from "../../cluster/links/Links.ts"
 import type { ClusterVersion } from "../../cluster/membership/ClusterVersion.ts"
 import type { JoinGuard } from "../../cluster/membership/JoinGuard.ts"
@@ -31,12 +33,19 @@ import type { ClusterSettings, NodeAddress } from "../../config/sections/cluster
 import type { Settings } from "../../config/Settings.ts"
 import type { RecordKind } from "../../store/RecordKind.ts"
 import type { HandOver, StateKind, StoredState } from "../../store/StoredState.ts"
+import type { StoredMember } from "../../store/workers/storedMember.ts"
 import type { ApiHandler } from "../Principal.ts"
 import type { OtherNodes } from "../server/OtherNodes.ts"
+import type { Adopter, Adoption, Consent, Proposal } from "./Adoption.ts"
 import type { FormerRelease } from "./FormerRelease.ts"
 
 /** Set for a recovery broker. It introduces itself with these details from its first link on. */
 export const RecoveryDetails = Context.Reference<Partial<NodeDetails> | undefined>("emqttd/RecoveryDetails", {
+  defaultValue: () => undefined
+})
+
+/** Set for a recovery broker: the node in whose process it runs. */
+export const RecoveryHost = Context.Reference<ClusteredNode | undefined>("emqttd/RecoveryHost", {
   defaultValue: () => undefined
 })
 
@@ -101,8 +110,8 @@ export interface PreparedNode {
   readonly former: FormerRelease
   /** The guard reads them, and `records` changes them. */
   readonly recordTimestamps: Timestamps
-  /** `StoredMember.since`, which identifies the store. */
-  readonly since: number
+  /** The record that this start writes. */
+  readonly storedMember: StoredMember & { readonly since: number }
   readonly membership: Membership
   readonly transport: ClusterTransport
   /** The router asks this for subscriptions on other nodes. */
@@ -144,6 +153,16 @@ export interface RestoredNode extends PreparedNode {
 
 export interface ClusteredNode extends RestoredNode {
   readonly state: Lifecycle["state"]
+  /** app/cluster/adoption/StoreGate.ts describes these. */
+  readonly gate: LinkGate & {
+    readonly closedBecause: string | undefined
+    isUnderWay(adoption: Adoption): boolean
+    consent(proposal: Proposal, host: string): Consent
+  }
+  /** Fails when this process may get no link any more, unless the program restarts the node by itself. */
+  readonly whenExpelled: Effect.Effect<never, ClusterFailed>
+  /** Not set in a recovery broker, nor during the start. */
+  readonly adopter: SetOnce<Adopter>
   readonly outboxes: StoredState
   readonly routeBarrier: RouteBarrier
   /** Verifies that another member has committed the records of a kind with `isExpendable`. */

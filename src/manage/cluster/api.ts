@@ -5,6 +5,7 @@ import { sumOf } from "../../base/std/collections.ts"
 import { type All, alone, everyone, merged, Missing, notWithWorkers } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
 import { Refused } from "../errors.ts"
+import { Recoverable } from "./Adoption.ts"
 
 export const ClusterMember = Schema.Struct({
   name: Schema.String,
@@ -146,6 +147,19 @@ const MembersRemoved = Schema.Struct({
   kinds: Schema.Array(KindOutcome)
 })
 
+const AdoptionStatus = Schema.Struct({
+  member: Schema.String,
+  store: Schema.String,
+  /** The member that runs the recovery broker. */
+  host: Schema.String,
+  /** "interrupted": the host is absent. The adoption goes on when it returns. */
+  state: Schema.Literals(["running", "interrupted", "done", "failed"]),
+  /** What the adoption waits for, or why it has failed. */
+  problem: Schema.String,
+  /** In milliseconds since 1970. */
+  began: Schema.Finite
+})
+
 export type KeptMessages = typeof KeptMessages.Type
 export type KindOutcome = typeof KindOutcome.Type
 export type Removal = typeof Removal.Type
@@ -244,6 +258,25 @@ export const ClusterApi = group("cluster", {
     summary: "Forget a dead member, and count or deliver its messages",
     description:
       "The response counts the messages that all living members keep for it. With deliver, the sessions that match now get them first. The name of a node stands for all its workers.",
+    combining: alone
+  })),
+  HttpApiEndpoint.post("adopt", "/adoptions", {
+    payload: Schema.Struct({ directory: Schema.String, dry_run: Schema.optionalKey(Schema.Boolean) }),
+    success: Schema.Struct({ stores: Schema.Array(Recoverable) }),
+    error: Refused
+  }).pipe(declared({
+    summary: "Adopt the data directory of a dead node",
+    description:
+      "directory is on the machine of the node that responds. The response comes when the adoption has begun, and the list of adoptions shows its outcome.",
+    waits: { seconds: 60, for: "the stores and the other nodes" },
+    combining: alone
+  })),
+  HttpApiEndpoint.get("adoptions", "/adoptions", {
+    success: Schema.Struct({ adoptions: Schema.Array(AdoptionStatus) }),
+    error: Refused
+  }).pipe(declared({
+    summary: "List the adoptions of SQLite stores",
+    description: "All nodes have the same list. The latest adoption comes last.",
     combining: alone
   })),
   HttpApiEndpoint.post("kept", "/kept", {

@@ -9,7 +9,8 @@ import {
   memberBehind,
   memberDataLost,
   memberDown,
-  memberStopped
+  memberStopped,
+  storeAdopted
 } from "../../cluster/alerts.ts"
 import { thisNode } from "../../metrics/Alerts.ts"
 import { readOtherNodes, readStoredMember } from "../../store/workers/storedMember.ts"
@@ -112,6 +113,18 @@ const ofRestore = (others?: ReadonlyArray<string>): AlertCheck<Parts<"clusteredN
   }, Effect.catchTag("StoreFailure", () => Effect.succeed([])))
 })
 
+const ofAdoptedStores: AlertCheck<Parts<"clusteredNode" | "currentSettings">> = {
+  kinds: [storeAdopted],
+  probe: Effect.fnUntraced(function* ({ clusteredNode, currentSettings }) {
+    if (clusteredNode === undefined) return []
+    const { foldersSetAside } = yield* Effect.promise(() => import("../../store/sqlite/adoptedStores.ts"))
+    const message = "The cluster had adopted the store in this folder, so the node has begun with an empty one."
+    const folders = yield* foldersSetAside(currentSettings.node.dataDir)
+    return folders.map((subject) => ({ kind: storeAdopted, subject, message }))
+    // A data directory that cannot be read has its own alert.
+  }, Effect.catchTag("StoreFailure", () => Effect.succeed([])))
+}
+
 const ofRecords: AlertCheck<Parts<"clusteredNode" | "currentSettings" | "services">> = {
   kinds: [memberBehind],
   *find(node) {
@@ -179,4 +192,4 @@ const ofBounds = (reported: Map<string, number>): AlertCheck<Parts<"services">> 
 
 export const makeChecks = (): ReadonlyArray<
   AlertCheck<Parts<"builtIn" | "clusteredNode" | "currentSettings" | "engine" | "services">>
-> => [ofMembers, ofRestore(), ofRecords, ofClocks, ofBounds(new Map())]
+> => [ofMembers, ofRestore(), ofAdoptedStores, ofRecords, ofClocks, ofBounds(new Map())]

@@ -10,6 +10,7 @@ import { inOrder, type PlacedCommand } from "../../base/terminal/PlacedCommand.t
 import { aligned, plain, timeText } from "../../base/terminal/render.ts"
 import type { ApiCall } from "../ctl/NodeClient.ts"
 import { ask, askAndPrint, inHelp, nodeClient, print, printsJson, type Target } from "../ctl/subcommand.ts"
+import { adoptCommand } from "./adoptionCommands.ts"
 import type { ClusterStatus, KindOutcome, MembersRemoved } from "./api.ts"
 import type { InviteRequest } from "./inviteMessages.ts"
 import { replicaText } from "./replicaText.ts"
@@ -334,6 +335,6 @@ export const clusterCommand = (ofFeatures: ReadonlyArray<PlacedCommand<Target>>)
   Command.make("cluster").pipe(
     Command.withDescription("Show and change the cluster of this node"),
     Command.withExamples([{ command: "emqttd ctl cluster status", description: "List the members" }]),
-    Command.withSubcommands([status, inviteCommand, join, leave, remove, ...inOrder(ofFeatures)]),
+    Command.withSubcommands([status, inviteCommand, join, leave, remove, adoptCommand, ...inOrder(ofFeatures)]),
     inHelp("Cluster and store", 1)
   )

@@ -23,6 +23,7 @@ import { Author } from "../Principal.ts"
 import { changedNothing, type Handlers, logChange } from "../server/Handlers.ts"
 import type { Parts } from "../server/NodeParts.ts"
 import { jsonOf, whyRefused } from "../server/OtherNodes.ts"
+import { adoptionKind } from "./Adoption.ts"
 import {
   type ClusterApi,
   type ClusterMember,
@@ -33,6 +34,7 @@ import {
 } from "./api.ts"
 import { type ClusteredNode, describeHeld, type HeldState, isInMinority } from "./ClusteredNode.ts"
 import { localRecords } from "./localRecords.ts"
+import { requireVersion } from "./requireVersion.ts"
 import { isVacant, openVacancies, vacancyKind } from "./Vacancy.ts"
 
 type Needs = Parts<
@@ -84,10 +86,29 @@ export const handlers: Handlers<typeof ClusterApi, Needs> = (node) => {
       yield* dry_run ? changedNothing : logChange(node, "cluster: asked to remove a member", { node: name, deliver })
       return yield* removeMembers(node, clusteredNode, name, payload)
     }),
+    adopt: Effect.fnUntraced(function* ({ payload: { directory, dry_run: isDryRun = false } }) {
+      const { adopter: { value: adopter } } = yield* clustered
+      if (adopter === undefined) return yield* refuse("this node is still starting")
+      yield* requireVersion(node, "an adoption", { isDryRun })
+      yield* isDryRun ? changedNothing : logChange(node, "cluster: asked to adopt a directory", { directory })
+      return { stores: yield* adopter.adoptDirectory(directory, isDryRun) }
+    }),
+    adoptions: () => Effect.map(clustered, (clusteredNode) => ({ adoptions: listAdoptions(node, clusteredNode) })),
     kept: ({ payload: { deliver, members } }) =>
       Effect.flatMap(clustered, (clusteredNode) => keptMessages(clusteredNode, members, deliver))
   }
 }
+
+const listAdoptions = ({ builtIn }: Parts<"builtIn">, { gate }: ClusteredNode) =>
+  [...builtIn.records.of(adoptionKind).all()].sort((one, other) => one.began - other.began).map((adoption) => {
+    const { began, host, member, name: store, problem, state } = adoption
+    const absence = {
+      state: "interrupted",
+      problem: `${host} is absent; the adoption goes on when it returns`
+    } as const
+    const progress = state === "running" && !gate.isUnderWay(adoption) ? absence : { state, problem }
+    return { member, store, host, began, ...progress }
+  })
 
 const outcomeOf = ({ count, kind, reason = "" }: HeldState) => ({ kind, count, lost: reason !== "", reason })
 

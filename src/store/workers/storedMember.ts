@@ -22,17 +22,28 @@ const StoredMember = Schema.Struct({
   name: Schema.String,
   epoch: Schema.Finite,
   /** Identifies the store: the epoch of its first start, or of the first one after a restore. 0 if unknown. */
-  since: Schema.Union([Schema.Finite, Schema.Literal("restored")])
+  since: Schema.Union([Schema.Finite, Schema.Literal("restored")]),
+  /** The name of the member at `since`, if it has changed. */
+  origin: Schema.optionalKey(Schema.String)
 })
 export type StoredMember = typeof StoredMember.Type
 
 const decode = Schema.decodeUnknownOption(Schema.fromJsonString(StoredMember))
 
-export const storedMemberRecord = ({ epoch, name, since }: StoredMember): RecordRow => ({
+export const storedMemberRecord = ({ epoch, name, origin, since }: StoredMember): RecordRow => ({
   kind: storedMemberKind,
   key: "member",
-  value: Buffer.from(JSON.stringify({ name, epoch, since }))
+  value: Buffer.from(JSON.stringify({ name, epoch, since, origin: origin === name ? undefined : origin }))
 })
+
+/** The record after a start with this name and epoch. */
+export const startedMember = (former: StoredMember | undefined, name: string, epoch: number) =>
+  former === undefined || former.since === "restored"
+    ? { name, epoch, since: epoch }
+    : { ...former, name, epoch, since: former.since, origin: former.origin ?? former.name }
+
+/** All copies of a store have the same text, and no other store has it. */
+export const storeIdOf = ({ name, origin = name, since }: StoredMember): string => `${origin} ${since}`
 
 /** Undefined if the store has no such record. It may have been in a cluster all the same. */
 export const readStoredMember = (

@@ -2,6 +2,7 @@
 // All changes that still wait in the journal are lost with the process.
 import { Effect } from "effect"
 import { deserialize, serialize } from "node:v8"
+import type { StoreCopy } from "../../../src/app/cluster/adoption/StoreCopy.ts"
 import type { Changes, Engine } from "../../../src/store/Engine.ts"
 import { openMemory } from "../../../src/store/MemoryEngine.ts"
 import type { Mark, ReplicaFiles } from "../../../src/store/replication/ReplicaFiles.ts"
@@ -26,9 +27,18 @@ export class StoreContent {
 
 const pack = (changes: Changes, now: number, from?) => serialize([changes, now, from?.highest])
 
+const deepCopy = (value: unknown): unknown =>
+  value instanceof Map
+    ? new Map(Array.from(value, ([key, one]) => [key, deepCopy(one)]))
+    : value?.constructor === Object
+    ? Object.fromEntries(Object.entries(value).map(([key, one]) => [key, deepCopy(one)]))
+    : value
+
 export class Disk {
   /** Added to each access, in ms. */
   slowness = 0
+  /** As in store/sqlite/adoptedStores.ts. */
+  mark: { readonly store: string; readonly copy: string } | undefined
   private readonly world: World
   readonly content = new StoreContent()
   /** The replicas of other stores, by their folders. An unfinished snapshot has no mark. */
@@ -91,6 +101,23 @@ export class Disk {
       }),
     listAside: Effect.sync(() => [...this.setAside.keys()]),
     freeBytes: () => Infinity
+  }
+
+  /** Another disk with the rows of this one. */
+  clone(): Disk {
+    const disk = new Disk(this.world)
+    Object.assign(disk.content.highest, this.content.highest)
+    for (const [name, rows] of Object.entries(this.content.engine)) {
+      if (rows instanceof Map) disk.content.engine[name] = deepCopy(rows)
+    }
+    return disk
+  }
+
+  copyAt(directory: string): StoreCopy {
+    const copy = this.mark?.copy || directory
+    const open = Effect.sync(() => this.open())
+    const claim = (store: string) => Effect.sync(() => void (this.mark = { store, copy }))
+    return { copy, directory, claim, open, read: open, remove: Effect.void }
   }
 
   private readonly wait = Effect.callback<void>((resume) => {

@@ -1,4 +1,5 @@
 // The faults of a run. Each one begins at once and ends by itself.
+import { adoptionKind } from "../../../src/manage/cluster/Adoption.ts"
 import { databaseHost } from "./DatabaseServer.ts"
 import { LostDisk } from "./LostDisk.ts"
 import type { Machine, Site } from "./Machine.ts"
@@ -10,7 +11,13 @@ import type { World } from "./World.ts"
 const longestMillis = 30_000
 
 /** These meet all workers of a machine at once. */
-const faultsOfAMachine: ReadonlyArray<Fault> = ["machine crash", "power failure", "machine stop", "long stop"]
+const faultsOfAMachine: ReadonlyArray<Fault> = [
+  "machine crash",
+  "power failure",
+  "machine stop",
+  "long stop",
+  "salvaged disk"
+]
 
 /** These can meet a node while it adopts another one. */
 const faultsOfAnAdopter: ReadonlyArray<Fault> = [
@@ -23,6 +30,9 @@ const faultsOfAnAdopter: ReadonlyArray<Fault> = [
   "database restart",
   "lost machine"
 ]
+
+/** With gossip, only the host can finish an adoption. So it has to return. */
+const faultsOfAHost: ReadonlyArray<Fault> = ["crash", "power failure", "freeze", "split"]
 
 export class Faults {
   /** The number of faults that have not ended. */
@@ -161,10 +171,13 @@ export class Faults {
       case "isolation":
         return muchLater(this.cut(apart(side(), [...others, databaseHost]), done))
       case "failed adoption":
-        this.strikeAdopter()
+        this.strikeAdopter(faultsOfAnAdopter)
         return this.cause("lost machine", machine, done)
       case "lost machine":
         return this.lose(machine, done)
+      case "salvaged disk":
+        if (world.chance(0.4)) this.strikeAdopter(faultsOfAHost)
+        return this.salvage(machine, done)
       case "replaced disk": {
         // The backup node first waits for the returned node to publish the wills.
         const back = this.halt(machine, () => void world.after(25_000, done))
@@ -247,13 +260,45 @@ export class Faults {
     world.after(database === undefined ? 30_000 : 12_000, done)
   }
 
+  /** The machine is lost, and the operator gives its disk to another node. A copy of that disk may start later. */
+  private salvage(machine: Machine, done: () => void): void {
+    const { site: { history }, world } = this
+    const { workers } = machine
+    for (const worker of workers) worker.losePower()
+    this.machines = this.machines.filter((other) => !workers.includes(other))
+    const ends = workers.map(({ name }) => history.outage(name))
+    const directory = machine.salvageDisks(workers.map(({ disk }) => disk.clone()))
+    const host = world.pick(this.machines)
+    const reappear = () => {
+      const back = afterAll(workers.length, done)
+      for (const end of ends) end()
+      this.machines = [...this.machines, ...workers]
+      for (const worker of workers) worker.start(this.halt(worker, back))
+    }
+    const adopted = () => {
+      if (world.chance(0.5)) return reappear()
+      for (const { name } of workers) history.lost.set(name, world.now)
+      done()
+    }
+    const adopt = () =>
+      host.adopt(directory, (refusal) => refusal ? world.after(1_000, adopt) : this.whenAdopted(adopted))
+    world.after(world.spread(5_000, 45_000), adopt)
+  }
+
+  /** Waits until each running node knows that all adoptions are done. */
+  private whenAdopted(done: () => void): void {
+    const isOver = ({ broker }: Machine) =>
+      broker !== undefined && [...broker.builtIn.records.of(adoptionKind).all()].every(({ state }) => state === "done")
+    this.world.after(500, () => this.machines.every(isOver) ? done() : this.whenAdopted(done))
+  }
+
   /** The next node that starts a recovery broker gets a fault. */
-  private strikeAdopter(): void {
+  private strikeAdopter(faults: ReadonlyArray<Fault>): void {
     const { machines, world } = this
     for (const machine of machines) {
       machine.onRecovery = () => {
         for (const other of machines) other.onRecovery = () => {}
-        world.after(world.spread(1, 1_000), () => this.begin(world.pick(faultsOfAnAdopter), machine))
+        world.after(world.spread(1, 1_000), () => this.begin(world.pick(faults), machine))
       }
     }
   }

@@ -4,18 +4,20 @@ import { Cause, Effect, Exit, Logger, References, Result, Scope } from "effect"
 import { Broker } from "../../../src/app/Broker.ts"
 import { adoptMembers } from "../../../src/app/cluster/adoption/adoptMembers.ts"
 import { leasedStores } from "../../../src/app/cluster/adoption/leasedStores.ts"
+import { StoreAdopter } from "../../../src/app/cluster/adoption/StoreAdopter.ts"
 import { AwaitWorkers } from "../../../src/app/cluster/meetWorkers.ts"
 import { SimulatedReplicas } from "../../../src/app/cluster/startStoreReplicas.ts"
 import { decodeSettings } from "../../../src/app/settings/catalog.ts"
 import { type LoadedSettings, withoutSources } from "../../../src/config/loadSettings.ts"
 import type { Settings } from "../../../src/config/Settings.ts"
 import { assignmentSource } from "../../../src/config/SettingsSource.ts"
-import { workerSettings } from "../../../src/config/workerSettings.ts"
+import { workerDirectory, workerSettings } from "../../../src/config/workerSettings.ts"
+import { noProgram } from "../../../src/manage/feature/HostProgram.ts"
 import { logSink } from "../../../src/metrics/logSink.ts"
 import { until } from "../../../src/base/otp/until.ts"
 import { openOwnStore } from "../../../src/store/shared/openMemberStore.ts"
 import type { Database } from "./Database.ts"
-import { Disk } from "./Disk.ts"
+import { Disk, StoreContent } from "./Disk.ts"
 import type { Network } from "./Network.ts"
 import { observe } from "./observe.ts"
 import { simulated } from "./platform.ts"
@@ -101,6 +103,8 @@ simulated.host = (broker) => machines.get(simulated.network.world.current.name).
 export class Machine {
   readonly name: string
   disk: Disk
+  /** The adopted stores that the node has found at its starts. */
+  readonly setAside: Array<StoreContent> = []
   process: Process
   /** Undefined while the broker does not run. */
   broker: Broker | undefined
@@ -129,6 +133,19 @@ export class Machine {
   get workers(): ReadonlyArray<Machine> {
     const names = this.site.names.filter((name) => hostOf(name) === hostOf(this.name))
     return names.length > 1 ? names.map((name) => machines.get(name)) : [this]
+  }
+
+  /** Mounts the disks of this machine's workers for an adoption, and returns their directory. */
+  salvageDisks(disks = this.workers.map(({ disk }) => disk)): string {
+    const directory = `/salvaged/${simulated.disks.size}`
+    for (const [index, disk] of disks.entries()) simulated.disks.set(workerDirectory(directory, index + 1), disk)
+    return directory
+  }
+
+  /** Like `emqttd ctl cluster adopt`, without the wait. `done` gets the reason of a refusal. */
+  adopt(directory: string, done: (refusal: string | undefined) => void = () => {}): void {
+    const begun = this.broker.clusteredNode.adopter.value.adoptDirectory(directory, false)
+    this.run(Effect.match(begun, { onSuccess: () => undefined, onFailure: ({ message }) => message }), done)
   }
 
   /** The next start has an empty data directory. Its epoch is still higher, as with a clock that is set. */
@@ -241,8 +258,15 @@ export class Machine {
     const settings = site.beforeStored ? { ...loaded, settings: site.beforeStored(loaded.settings) } : loaded.settings
     if (database === undefined || this.isAlone) {
       const engine = site.flags?.["store.durability"] === "memory" ? undefined : Effect.sync(() => this.disk.open())
-      const start = Effect.provideService(Broker.start(settings, engine), SimulatedReplicas, this.disk.replicaFiles)
-      this.broker = yield* Effect.provideService(start, AwaitWorkers, () => this.awaitWorkers())
+      if (this.disk.mark !== undefined) {
+        this.setAside.push(this.disk.content)
+        Object.assign(this.disk, { content: new StoreContent(), mark: undefined })
+      }
+      simulated.disks.set(loaded.settings.node.dataDir, this.disk)
+      const start = Broker.start(settings, engine, { program: { ...noProgram, restart: () => this.restart() } })
+        .pipe(Effect.provideService(SimulatedReplicas, this.disk.replicaFiles))
+      const broker = this.broker = yield* Effect.provideService(start, AwaitWorkers, () => this.awaitWorkers())
+      if (broker.clusteredNode !== undefined) yield* StoreAdopter.start(broker, broker.clusteredNode)
       return
     }
     const access = { database: database.connect(), now: () => performance.now(), log: yield* logSink }
@@ -251,6 +275,11 @@ export class Machine {
     yield* Effect.forkScoped(Effect.catch(broker.engine.whenLost, exit))
     yield* Effect.forkScoped(adoptMembers(broker, broker.clusteredNode, leasedStores(broker.engine.lease)))
   })
+
+  /** The parent restarts all workers. */
+  private restart(): void {
+    for (const worker of this.workers) if (!worker.process.isDead) worker.run(worker.exit("it restarts"), () => {})
+  }
 
   /** Does what the parent does in cli/workers/. */
   private awaitWorkers(): Effect.Effect<void> {

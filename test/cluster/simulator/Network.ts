@@ -96,6 +96,9 @@ export class Socket implements TcpSocket {
   }
 }
 
+/** A firewall that follows the manual lets no connection to these ports through. */
+const firstFreePort = 40_000
+
 export class Network {
   readonly world: World
   readonly sockets = new Set<Socket>()
@@ -105,7 +108,7 @@ export class Network {
   /** The name of the process that has listened on an address. The workers of a machine share its host. */
   private readonly owners = new Map<string, string>()
   private cuts: ReadonlyArray<readonly [from: string, to: string]> = []
-  private freePort = 40_000
+  private freePort = firstFreePort
   private readonly usualDelay: number
 
   constructor(world: World) {
@@ -153,7 +156,8 @@ export class Network {
     const attempt = () => {
       const host = this.owners.get(`${address}:${port}`) ?? address
       if (world.now >= deadline) return failed("no response in time", "ETIMEDOUT")
-      if (this.silent.has(host) || this.isCut(host, process.name) || this.isCut(process.name, host)) {
+      const isFiltered = port >= firstFreePort && host !== process.name
+      if (isFiltered || this.silent.has(host) || this.isCut(host, process.name) || this.isCut(process.name, host)) {
         next = world.after(1_000, attempt, process)
         return
       }

@@ -74,7 +74,7 @@ export const modes = {
   gossip: {
     hasDatabase: false,
     faults: [...failures, "stop", "overdue stop", "slow disk"],
-    finalFaults: [...leaves, "return and leave", "lost machine", "replaced disk"],
+    finalFaults: [...leaves, "return and leave", "lost machine", "replaced disk", "salvaged disk"],
     extraFaults: longFaults,
     limits
   },
@@ -98,7 +98,7 @@ export const modes = {
     hasDatabase: false,
     shapes: [["a-1@a", "a-2@a", "b-1@b", "b-2@b"], ["a-1@a", "a-2@a", "b", "c"]],
     faults: [...faultsOfWorkers, "split"],
-    finalFaults: [],
+    finalFaults: ["salvaged disk"],
     extraFaults: longFaults,
     limits
   }

@@ -2,6 +2,7 @@
 // The broker's source has no switch for this. So the simulator needs a process of its own, on Bun, whose loader can replace modules.
 import { plugin } from "bun"
 import { readFileSync } from "node:fs"
+import type { Disk } from "./Disk.ts"
 import type { Sabotage } from "./sabotages.ts"
 import { type Scale, scales } from "./scales.ts"
 import { Network } from "./Network.ts"
@@ -17,6 +18,8 @@ export const simulated = {
   network: new Network(new World(0)),
   epochs: new Map<string, number>(),
   files: new Map<string, string>(),
+  /** By their directories. */
+  disks: new Map<string, Disk>(),
   /** New clients wait for their batches, as on a busy node with many peers. */
   isCrowded: false,
   /** Gets each broker during its start, before it waits for its peers. Returns an effect. */
@@ -51,6 +54,7 @@ export const enter = (world: World): Network => {
   for (const apply of scalers) apply()
   simulated.epochs.clear()
   simulated.files.clear()
+  simulated.disks.clear()
   return simulated.network = new Network(world)
 }
 
@@ -99,6 +103,14 @@ const replacements: Record<string, (source: string) => string> = {
     const readDataFile = (file) => simulated.files.get(file), replaceDataFile = (file, text) => simulated.files.set(file, text)
     const fs = { rmSync: (file) => simulated.files.delete(file) }`,
   "app/cluster/adoption/recoveryFolder.ts": () => `${imports} export const recoveryFolder = () => Effect.void`,
+  "store/sqlite/adoptedStores.ts": () =>
+    `${imports} export const readAdoptedMark = (folder) => Effect.sync(() => simulated.disks.get(folder).mark),
+      markAdopted = (folder, mark) => Effect.sync(() => simulated.disks.get(folder).mark = mark),
+      foldersSetAside = () => Effect.succeed([])`,
+  "app/cluster/adoption/directoryCopies.ts": () =>
+    `${imports} export const directoryCopy = (folder) => Effect.sync(() => simulated.disks.get(folder).copyAt(folder)),
+      workerDirectories = (folder) =>
+        Effect.sync(() => [...simulated.disks.keys()].filter((one) => (one + "/").startsWith(folder + "/")))`,
   "app/cluster/nextEpoch.ts": () =>
     `${imports} export const nextEpoch = (folder, now) =>
       Effect.sync(() => simulated.epochs.set(folder, Math.max(now, (simulated.epochs.get(folder) ?? 0) + 1)).get(folder))`

@@ -450,6 +450,7 @@ const { databaseScenarios } = await import("./databaseScenarios.ts")
 const { outageScenarios } = await import("./outageScenarios.ts")
 const { groupScenarios } = await import("./groupScenarios.ts")
 const { replacementScenarios } = await import("./replacementScenarios.ts")
+const { adoptionScenarios } = await import("./adoptionScenarios.ts")
 const { pageScenarios, pageScenariosWithDatabase } = await import("./pageScenarios.ts")
 const withDatabase = { ...databaseScenarios, ...groupScenarios, ...outageScenarios, ...pageScenariosWithDatabase }
 const ownershipOf = (name: string) => name in withDatabase ? "database" : "gossip"
@@ -461,6 +462,7 @@ for (
   const [name, play] of Object.entries({
     ...scenarios,
     ...replacementScenarios,
+    ...adoptionScenarios,
     ...pageScenarios,
     ...withDatabase
   })

@@ -81,6 +81,7 @@ export const recordPolicies: Readonly<Record<string, ReadonlyArray<string>>> = {
     "cluster_version",
     "cluster_awaited",
     "cluster_vacancy",
+    "cluster_adoption",
     "cluster_peer",
     "cluster_member",
     "cluster_position"

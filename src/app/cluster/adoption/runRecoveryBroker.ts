@@ -14,7 +14,12 @@ import type { Membership } from "../../../cluster/membership/Membership.ts"
 import { clusterListensOn } from "../../../config/nodeAddresses.ts"
 import type { Settings } from "../../../config/Settings.ts"
 import { noRevision } from "../../../config/stored/Revision.ts"
-import { type ClusteredNode, describeHeld, RecoveryDetails } from "../../../manage/cluster/ClusteredNode.ts"
+import {
+  type ClusteredNode,
+  describeHeld,
+  RecoveryDetails,
+  RecoveryHost
+} from "../../../manage/cluster/ClusteredNode.ts"
 import { localRecords } from "../../../manage/cluster/localRecords.ts"
 import { readLatestRevision } from "../../../manage/config/stored/Revisions.ts"
 import { raisedBeside } from "../../../metrics/generalAlerts.ts"
@@ -25,9 +30,8 @@ import { Broker } from "../../Broker.ts"
 import { AdoptedAt } from "../../store/StoredClock.ts"
 import { recoveryFolder } from "./recoveryFolder.ts"
 
-export interface AdoptedStore {
+export interface RecoveredStore {
   readonly engine: Engine
-  readonly schema: string
   /** The recovery broker introduces itself with these. */
   readonly details: Partial<NodeDetails> & Pick<NodeDetails, "replacedEpoch">
   /** The hand-over begins after this. Until then the recovery broker only serves clients that ask for sessions. */
@@ -36,10 +40,19 @@ export interface AdoptedStore {
   readonly members: (membership: Membership) => ReadonlyArray<string>
   /** True if a recovery broker that cannot finish has to end, because it keeps its member from starting. */
   readonly givesUp: boolean
+  readonly onStarted?: (recovery: ClusteredNode) => void
+  /** Runs after a leave has failed. Returns true if it has removed an obstacle. */
+  readonly unblock?: (recovery: ClusteredNode) => Effect.Effect<boolean, StoreFailure>
+  readonly onStuck?: (reason: string) => void
+  /** Makes the last change of the store. */
+  readonly onEmpty?: (journal: Journal) => void
+}
+
+export interface AdoptedStore extends RecoveredStore {
+  readonly schema: string
   /** True if the member wants its store back. */
   readonly isCalledFor: () => boolean
-  /** Makes the last change of the store. `remove` follows when the recovery broker has ended. */
-  readonly onEmpty?: (journal: Journal) => void
+  /** Runs when the recovery broker has ended. */
   readonly remove: Effect.Effect<unknown, StoreFailure>
 }
 
@@ -54,7 +67,7 @@ export const runRecoveryBroker = Effect.fnUntraced(function* (
   host: Broker,
   hostNode: ClusteredNode,
   name: string,
-  store: AdoptedStore
+  store: RecoveredStore
 ) {
   const { lifecycle } = hostNode
   yield* Effect.acquireRelease(
@@ -70,6 +83,7 @@ export const runRecoveryBroker = Effect.fnUntraced(function* (
   yield* recoveryFolder(settings.node.dataDir)
   const broker = yield* Broker.start(settings, Effect.succeed(store.engine)).pipe(
     Effect.provideService(RecoveryDetails, store.details),
+    Effect.provideService(RecoveryHost, hostNode),
     Effect.provideService(AdoptedAt, hostNode.clocks.timeOf(name, store.details.replacedEpoch) ?? 0),
     Effect.annotateLogs({ stand_in_for: name })
   )
@@ -88,7 +102,7 @@ const passOnLosses = (from: Broker, { services: { log: { alerts } } }: Broker): 
   }
 }
 
-const emptyStore = Effect.fnUntraced(function* (broker: Broker, host: ClusteredNode, store: AdoptedStore) {
+const emptyStore = Effect.fnUntraced(function* (broker: Broker, host: ClusteredNode, store: RecoveredStore) {
   const { clusteredNode: node, services: { journal, log } } = broker
   invariant(node !== undefined, "a recovery broker is in a cluster")
   const { introductions, leaving, links, membership, membership: { self }, routes: { forwarder } } = node
@@ -103,17 +117,21 @@ const emptyStore = Effect.fnUntraced(function* (broker: Broker, host: ClusteredN
       if (!known.has(name) && host.membership.status(name) === undefined) forwarder.memberChanged(name, "forgotten")
     }
   }
+  store.onStarted?.(node)
   yield* store.ready
-  for (let reported = "";; yield* Effect.sleep(retryMillis)) {
+  for (let reported = "";;) {
     yield* Effect.timeoutOption(until(options.mayLeave, checkMillis), timeoutMillis)
     if (options.mayLeave()) node.cluster.post(forgetFormerMembers)
     const leftovers = options.mayLeave() ? yield* node.leave([], options) : []
     if (node.state === "left") break
+    if (leftovers.length > 0 && store.unblock !== undefined && (yield* store.unblock(node))) continue
     const unreached = node.guard?.refusals[0]?.reason ?? `the recovery broker cannot reach ${unmet() ?? "all members"}`
     const reason = describeHeld(leftovers) || unreached
     if (store.givesUp) return yield* Effect.fail(storeFailure("other", reason))
     if (reason !== reported) log.warning("cluster: the stand-in stays", { node: self, reason }, raisedBeside)
     reported = reason
+    store.onStuck?.(reason)
+    yield* Effect.sleep(retryMillis)
   }
   const committed = Effect.retry(Effect.suspend(() => awaitBatch(journal, journal.barrier())), Schedule.spaced(1_000))
   yield* committed
@@ -127,7 +145,6 @@ const emptyStore = Effect.fnUntraced(function* (broker: Broker, host: ClusteredN
   yield* committed
 })
 
-/** The recovery broker opens its links itself, so no firewall has to know its port. */
 const recoverySettings = (host: Broker, members: Membership, name: string): Settings => {
   const settings = host.currentSettings
   // The name is short, because the path of a Unix socket has at most 107 bytes.
@@ -146,6 +163,7 @@ const recoverySettings = (host: Broker, members: Membership, name: string): Sett
     sinks: settings.sinks.map((sink) => ({ ...sink, path: sink.path && resolve(settings.node.dataDir, sink.path) })),
     cluster: {
       ...settings.cluster,
+      // The recovery broker opens no port. The kind of address says whether its cluster is on a network.
       listen: unixPath(own) === undefined ? hostPort(own, 0) : `unix:${join(dataDir, "cluster.sock")}`,
       advertise: "",
       discovery: "",

@@ -1,5 +1,5 @@
 import { assert } from "@effect/vitest"
-import { mkdtempSync, rmSync } from "node:fs"
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { onTestFinished } from "vitest"
@@ -8,7 +8,8 @@ import {
   forwardLost,
   forwardSkipped,
   memberDataLost,
-  outboxFull
+  outboxFull,
+  storeAdopted
 } from "../../../../src/cluster/alerts.ts"
 import { FrameKind } from "../../../../src/cluster/Bus.ts"
 import { Refusal } from "../../../../src/cluster/links/handshake.ts"
@@ -112,6 +113,15 @@ export const causes: ReadonlyArray<Cause> = [{
   cause: async (scene) => {
     forget(await withDeadPeer(scene, false))
     return { subject: "b" }
+  }
+}, {
+  kind: storeAdopted,
+  cause: async ({ start }) => {
+    const { broker } = await start(members({})("a"))
+    const folder = join(broker.currentSettings.node.dataDir, "adopted-2030-01-01T00-00-00.000Z")
+    mkdirSync(folder)
+    writeFileSync(join(folder, "store.sqlite"), "")
+    return { subject: folder, end: () => rmSync(folder, { recursive: true }) }
   }
 }, {
   kind: moveIncomplete,
