@@ -77,6 +77,17 @@ export const storeRescued: AlertKind = {
   concern: "store"
 }
 
+export const commitsLost: AlertKind = {
+  name: "commits_lost",
+  severity: "error",
+  title: "The database has lost commits",
+  advice: "Publish the messages of that time again, and repeat its changes to users, access rules and settings. Give " +
+    "the database a synchronous standby. Then acknowledge this alert.",
+  manual: "docs/operate/store.md#when-the-database-loses-commits",
+  ends: "acknowledgement",
+  concern: "store"
+}
+
 export const storeLocked: AlertKind = {
   name: "store_locked",
   severity: "critical",

@@ -39,7 +39,7 @@ export const openEngine = (
   // Loaded only if it is needed.
   return Effect.flatMap(
     Effect.promise(() => import("./postgres/PostgresEngine.ts")),
-    ({ openPostgres }) => openPostgres({ url, ca, durability, log })
+    ({ openPostgres }) => openPostgres({ url, ca, durability, dataDirectory, log })
   )
 }
 
@@ -72,7 +72,7 @@ export const openNodeEngine = Effect.fnUntraced(function* (
     log("warning", "store: a failure of the database can lose sessions and messages", { limit: "store.durability" })
   }
   const { openSharedDatabase } = yield* Effect.promise(() => import("./postgres/cluster/PgSharedDatabase.ts"))
-  const database = yield* openSharedDatabase({ ...locationOf(settings), durability, log })
+  const database = yield* openSharedDatabase({ ...locationOf(settings), durability, dataDirectory: node.dataDir, log })
   return yield* openOwnStore({ database, now: () => performance.now(), log }, nodeNameOf(settings))
 })
 

@@ -29,6 +29,7 @@ import { damageIn, type NodeState, type StoredQueue, type StoredState } from "..
 import type { Core } from "../start/startCore.ts"
 import { followDowntimes } from "./followDowntimes.ts"
 import type { DurableStore } from "./openStore.ts"
+import { reportRewinds } from "./reportRewinds.ts"
 
 const sessionsPerPage = 1_000
 const retainedPerPage = 1_000
@@ -72,6 +73,7 @@ export const restoreFromStore = Effect.fn("restoreFromStore")(function* (
   const recovery: Recovery = { services, sessions, store, found: [], subQueues: new Map(), read, expired, progress }
   const state = stateOf(recovery)
   for (const kind of order) yield* state[kind].restore
+  yield* reportRewinds(core, store)
   store.clock.reportStart(services.log, { ...expired, delayed: services.delayed.countDue(now()) })
   services.delayed.reschedule(services.scheduler.clock.downtimes)
   if (read.sessions + read.retained + read.messages > 0) {

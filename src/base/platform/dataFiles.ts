@@ -153,6 +153,18 @@ export const replaceDataFile = (file: string, content: string | Uint8Array): voi
   fs.renameSync(`${file}.new`, file)
 }
 
+/** Opens a file to write into it. The caller closes the handle. */
+export const openDataFile = (file: string): number => {
+  const named = fs.lstatSync(file)
+  if (!named.isFile()) throw new NotOwnFile(file, kindOf(named))
+  const handle = fs.openSync(file, fs.constants.O_RDWR | O_NOFOLLOW | O_NONBLOCK)
+  const opened = fs.fstatSync(handle)
+  // Deno ignores O_NOFOLLOW.
+  if (process.platform === "win32" || (opened.ino === named.ino && opened.dev === named.dev)) return handle
+  fs.closeSync(handle)
+  throw new NotOwnFile(file, "a file that was exchanged while it was opened")
+}
+
 /** Not for a database that this process has open, because closing the file releases its locks. */
 export const syncFile = (file: string): void => {
   const handle = fs.openSync(file, "r+")

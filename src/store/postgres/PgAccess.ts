@@ -40,12 +40,17 @@ export class PgAccess {
   }
 
   /** Runs in the open transaction, or else on the connection for reading. */
-  readonly query: Query = (sql, ...parameters) =>
-    Effect.suspend(() =>
-      this.open === undefined
-        ? this.connections.reader.use((connection) => queryOn(connection)(sql, ...parameters))
-        : queryOn(this.open)(sql, ...parameters)
-    )
+  readonly query: Query = (sql, ...parameters) => this.on((query) => query(sql, ...parameters))
+
+  /** Like `query`, but a SELECT fails rather than return rows that are older than the last commit. */
+  readonly current: Query = (sql, ...parameters) =>
+    sql.startsWith("SELECT")
+      ? this.on((query) => this.connections.progress.readCurrent(query, sql, parameters))
+      : this.query(sql, ...parameters)
+
+  /** Runs outside of any transaction, and needs no lease. */
+  readonly unchecked: Query = (...statement) =>
+    this.connections.reader.use((connection) => queryOn(connection)(...statement))
 
   readonly isInTransaction = (): boolean => this.open !== undefined
 
@@ -57,11 +62,13 @@ export class PgAccess {
   /** Fails when another broker has taken the store, or when the database has lost commits of this one. */
   get whenLost(): Effect.Effect<never, StoreFailure> {
     const { lease, progress } = this.connections
-    const explain = (failure: StoreFailure) => this.reading(progress.explain(failure, this.query))
-    return Effect.raceFirst(
-      progress.whenLost,
-      Effect.catch(lease.whenLost, (failure) => Effect.flatMap(explain(failure), Effect.fail))
-    )
+    // A restored backup has an old lease too, which looks as if another broker had taken it.
+    const explain = (lostLease: StoreFailure) =>
+      Effect.flatMap(
+        Effect.ignore(progress.require(this.unchecked)),
+        () => progress.hasNoticed ? progress.whenNoticed : Effect.succeed(lostLease)
+      )
+    return Effect.flatMap(Effect.raceFirst(progress.whenNoticed, Effect.catch(lease.whenLost, explain)), Effect.fail)
   }
 
   reading<A>(work: Effect.Effect<A, StoreFailure>): Effect.Effect<A, StoreFailure> {
@@ -83,15 +90,24 @@ export class PgAccess {
     const { lease, progress, writer } = this.connections
     return writer.use((connection) =>
       Effect.gen({ self: this }, function* () {
+        const hasAll = progress.condition(4)
         const insert = `INSERT INTO "${schema}".log SELECT ${bigint(1)}, $2::bytea WHERE ${lease.condition("$3")} ` +
-          `AND ${progress.condition(4)} ON CONFLICT (batch) DO UPDATE SET body = excluded.body`
-        const parameters = [number(row), PgTypes.bytea(batch), lease.token, ...progress.parameters]
+          `AND ${hasAll.sql} ON CONFLICT (batch) DO UPDATE SET body = excluded.body`
+        const parameters = [number(row), PgTypes.bytea(batch), lease.token, ...hasAll.parameters]
         if (writer.isPooled) yield* this.begin(connection)
         const { rowCount } = yield* connection.query(insert, parameters)
         if (rowCount !== 1) return yield* Effect.andThen(this.requireWritable(queryOn(connection)), lease.lost)
         if (writer.isPooled) yield* connection.query("COMMIT")
         progress.appended(row)
       })
+    )
+  }
+
+  private on<A>(work: (query: Query) => PgStep<A>): PgStep<A> {
+    return Effect.suspend(() =>
+      this.open === undefined
+        ? this.connections.reader.use((connection) => work(queryOn(connection)))
+        : work(queryOn(this.open))
     )
   }
 

@@ -33,6 +33,7 @@ import { parseAddress, PgConnector } from "./PgConnector.ts"
 import { PgTables } from "./PgTables.ts"
 import { prepareWriter, versionOf } from "./prepareWriter.ts"
 import { Progress } from "./Progress.ts"
+import { beginRun, type RewindParts } from "./rewinds.ts"
 import { hasTable } from "./schema.ts"
 import { defaultsWarnings } from "./serverDefaults.ts"
 import { type PgStep, type Query, recordKeyText, texts } from "./sql.ts"
@@ -49,7 +50,9 @@ export interface PostgresOptions {
   /** True if the store belongs to a dead member of the cluster. */
   readonly adopts?: boolean
   /** Given if the table of members decides who gets this store. */
-  readonly member?: MemberLease
+  readonly member?: MemberLease & { readonly progress: Progress; readonly markMembers: RewindParts["markMembers"] }
+  /** With it, the next start notices commits that the database has lost meanwhile. */
+  readonly dataDirectory?: string | undefined
   readonly log?: LogSink
   readonly limits?: LogLimits
 }
@@ -64,6 +67,7 @@ interface Parts {
   readonly store: LogStore<PgStep<unknown>>
   readonly feed: LossFeed
   readonly migration: EngineMigration | undefined
+  readonly whenLost: Effect.Effect<never, StoreFailure>
   /** Commits and maintenance take turns. */
   readonly turn: Semaphore.Semaphore
   /** False if the database's encoding lacks some characters. */
@@ -95,7 +99,7 @@ class PostgresEngine extends PageReader implements Engine {
     this.losses = parts.feed
     this.description = `postgres ${name}`
     this.highest = store.highest
-    this.whenLost = access.whenLost
+    this.whenLost = parts.whenLost
     this.parts = parts
   }
 
@@ -174,10 +178,10 @@ const encodingOf = (query: Query): PgStep<string> =>
 
 export const openPostgres = (options: PostgresOptions): OpenEngine =>
   Effect.gen(function* () {
-    const { adopts = false, ca = "", durability, limits, log = () => {}, url } = options
+    const { adopts = false, ca = "", dataDirectory, durability, limits, log = () => {}, member, url } = options
     const address = yield* parseAddress(url, ca)
     const { name, schema } = address
-    const lease = new Lease(schema, name, options.member)
+    const lease = new Lease(schema, name, member)
     // Other members may have to adopt a new store too.
     const newVersion = (yield* KeptFormat) === undefined ? storeVersion : format3
     const writer = new PgConnector(
@@ -191,7 +195,8 @@ export const openPostgres = (options: PostgresOptions): OpenEngine =>
     yield* Effect.addFinalizer(() => leaving(writer, lease))
     yield* Effect.forkScoped(beating(writer, reader, lease))
 
-    const access = new PgAccess({ writer, reader, lease, progress: new Progress(schema, name), durability })
+    const progress = member?.progress ?? new Progress(schema, name)
+    const access = new PgAccess({ writer, reader, lease, progress, durability })
     const onFound = ({ key, table }: Damaged) =>
       log("error", `store ${name}: a row is damaged, and the broker continues without it`, {
         table,
@@ -202,17 +207,22 @@ export const openPostgres = (options: PostgresOptions): OpenEngine =>
     const { onDamage } = losses
     if (!hasLog(found)) yield* migrateTables(access, address, log, losses)
     // From this first transaction on, the broker notices if the database goes back in time.
-    yield* access.transaction(Effect.andThen(access.requireLease, access.commit))
+    const whenLost = yield* beginRun({ schema, access, progress, dataDirectory, markMembers: member?.markMembers, log })
     const version = hasLog(found) ? found : format3
-    const { commit, isInTransaction, query } = access
+    const { commit, current, isInTransaction, query } = access
     const append = (row: number, batch: Uint8Array) => access.append(schema, row, batch)
     const encoding = yield* runSteps(name, () => encodingOf(query))
     const warnings = adopts ? [] : yield* runSteps(name, () => defaultsWarnings(query, durability))
     for (const warning of warnings) log("warning", `store ${name}: ${warning}`, {})
-    const tables = new PgTables({ query, isInTransaction, onDamage, commit, append }, schema, version, encoding)
+    const tables = new PgTables(
+      { query: current, isInTransaction, onDamage, commit, append },
+      schema,
+      version,
+      encoding
+    )
     const store = yield* runSteps(name, () => LogStore.open(tables, losses, limits))
     const takesAllTexts = encoding === "UTF8" || encoding === "SQL_ASCII"
-    const parts = { name, access, tables, store, feed, takesAllTexts, turn: Semaphore.makeUnsafe(1) }
+    const parts = { name, access, tables, store, feed, takesAllTexts, whenLost, turn: Semaphore.makeUnsafe(1) }
     const engine = new PostgresEngine({
       ...parts,
       migration: yield* openMigration(parts, { schema, version, log }, limits)

@@ -39,6 +39,9 @@ export const isSerializationFailure = (error: SqlError | StoreFailure): boolean 
 /** True if the role lacks a privilege. */
 export const isDenied = ({ reason }: SqlError): boolean => codeOf(reason.cause) === "42501"
 
+export const isDivisionByZero = (error: SqlError | StoreFailure): boolean =>
+  error._tag === "SqlError" && codeOf(error.reason.cause) === "22012"
+
 export const kindOf = ({ reason }: SqlError): StoreFailureKind => {
   const code = codeOf(reason.cause)
   if (code !== undefined) return kinds.get(code) ?? kinds.get(code.slice(0, 2)) ?? "failing"

@@ -70,6 +70,7 @@ export const recordPolicies: Readonly<Record<string, ReadonlyArray<string>>> = {
     "upgrade",
     "store_loss",
     "store_loss_accepted",
+    "store_rewind",
     "store lease",
     "stream_loss",
     "stream_holder",

@@ -10,17 +10,20 @@ import { type OwnerChange, type OwnerTable, Stage } from "../../shared/OwnerTabl
 import type { LeaseRequest, MemberRow, Roster, SharedDatabase, Tenure } from "../../shared/SharedDatabase.ts"
 import { markIn } from "../Lease.ts"
 import { readMemberStores } from "../MemberStores.ts"
-import type { PgAddress } from "../PgConnector.ts"
+import { parseAddress, type PgAddress } from "../PgConnector.ts"
 import { openPostgres, openPostgresReader } from "../PostgresEngine.ts"
 import { createTables, hasTable } from "../schema.ts"
 import { bigint, bigints, bodies, bytesIn, number, numbers, type Row, texts } from "../sql.ts"
 import { ClusterConnection } from "./ClusterConnection.ts"
 import { clusterStatements, clusterVersion, derivedSchemaOf, idPrefix, withSettings } from "./clusterSchema.ts"
+import { LeaseHolder, ownPid } from "./LeaseHolder.ts"
 import { clusterAddress, type ClusterLocation, markOf, memberSchema } from "./memberSchema.ts"
 
 export interface SharedOptions extends ClusterLocation {
   readonly durability: "fsync" | "process"
   readonly log: LogSink
+  /** That of the node. It keeps the position of its own store there. */
+  readonly dataDirectory?: string
 }
 
 /** Creates the shared tables if they are missing. */
@@ -93,9 +96,6 @@ const readRoster = (connection: ClusterConnection): Effect.Effect<Roster, StoreF
     })
   )
 
-/** The value of the column `pid`. It is right once the connection was made. */
-const ownPid = ({ connector }: ClusterConnection): string => connector.isPooled ? "NULL" : "pg_backend_pid()"
-
 /** Returns the row with its new token, or no row. */
 const takeRow = (connection: ClusterConnection, store: string, { epoch, host, name, seen }: LeaseRequest) => {
   const { schema } = connection
@@ -106,14 +106,14 @@ const takeRow = (connection: ClusterConnection, store: string, { epoch, host, na
       `${fresh} INSERT INTO ${schema}.member(name, host, epoch, store, token, pid) ` +
         `SELECT $1, $2, ${bigint(3)}, $4, token, ${
           ownPid(connection)
-        } FROM fresh ON CONFLICT DO NOTHING RETURNING token`,
+        } FROM fresh ON CONFLICT DO NOTHING RETURNING token, beats`,
       ...holder,
       PgTypes.text(store)
     )
     : connection.query(
       `${fresh} UPDATE ${schema}.member AS m SET host = $2, epoch = ${bigint(3)}, token = fresh.token, ` +
         `pid = ${ownPid(connection)}, released = false FROM fresh ` +
-        `WHERE name = $1 AND m.token = ${bigint(4)} AND beats = ${bigint(5)} RETURNING m.token`,
+        `WHERE name = $1 AND m.token = ${bigint(4)} AND beats = ${bigint(5)} RETURNING m.token, beats`,
       ...holder,
       number(seen.token),
       number(seen.beats)
@@ -121,14 +121,14 @@ const takeRow = (connection: ClusterConnection, store: string, { epoch, host, na
 }
 
 /** Drops only a schema that the broker has named and made. It waits for the locks of that schema before any other. */
-const removal = (schema: string, token: number, derived: string): string =>
+const removal = (schema: string, derived: string) => (token: string): string =>
   `DO $$ DECLARE gone ${schema}.member; BEGIN
     PERFORM ${withSettings};
-    SELECT * INTO gone FROM ${schema}.member WHERE token = ${token};
+    SELECT * INTO gone FROM ${schema}.member WHERE token = ${token} AND NOT released;
     IF EXISTS (SELECT 1 FROM pg_namespace WHERE nspname = gone.store AND nspname = '${derived}' AND pg_has_role(nspowner, 'USAGE'))
     THEN DROP SCHEMA ${derived} CASCADE; END IF;
     UPDATE ${schema}.cluster SET removed_epoch = greatest(removed_epoch, gone.epoch);
-    DELETE FROM ${schema}.member WHERE token = ${token};
+    DELETE FROM ${schema}.member WHERE token = ${token} AND NOT released;
     IF FOUND THEN DELETE FROM ${schema}.owner WHERE node = gone.name; ELSE ROLLBACK; END IF;
   END $$`
 
@@ -138,7 +138,7 @@ const takeLease = Effect.fnUntraced(function* (
   request: LeaseRequest
 ): Effect.fn.Return<Tenure | undefined, StoreFailure, Scope.Scope> {
   const { ca, cluster, durability, log, url } = options
-  const { host, name, seen } = request
+  const { epoch, host, name, seen } = request
   const connection = yield* ClusterConnection.open(address)
   const store = yield* memberSchema(connection, options, name)
   const derived = derivedSchemaOf(cluster, name)
@@ -148,31 +148,33 @@ const takeLease = Effect.fnUntraced(function* (
 
   const token = Number(taken["token"])
   const held = `${address.schema}.member WHERE token = ${token}`
-  const changeRow = (columns: string) =>
-    connection.query(
-      `UPDATE ${address.schema}.member SET ${columns} WHERE ${withSettings} AND token = ${
-        bigint(1)
-      } AND NOT released ` +
-        "RETURNING name",
-      number(token)
-    )
+  const storeUrl = withSchema(url, store)
+  const storeName = (yield* parseAddress(storeUrl, ca)).name
+  const holder = new LeaseHolder(connection, { name, token, epoch, beats: Number(taken["beats"]), store, storeName })
   // If this fails, the lease runs out by itself.
-  yield* Effect.addFinalizer(() => Effect.ignore(Effect.timeoutOption(changeRow("released = true"), "2 seconds")))
+  yield* Effect.addFinalizer(() => Effect.ignore(Effect.timeoutOption(holder.release, "2 seconds")))
   if (seen === undefined) log("info", "store: this node is a new member in the database", { schema: store })
 
-  const member = { token, mark: markOf(cluster, name), isHolder: `EXISTS (SELECT 1 FROM ${held})` }
+  const member = {
+    token,
+    mark: markOf(cluster, name),
+    isHolder: `EXISTS (SELECT 1 FROM ${held})`,
+    progress: holder.progress,
+    markMembers: holder.markMembers.bind(holder)
+  }
+  const dataDirectory = host === "" ? options.dataDirectory : undefined
   // A node that could never open its store must not keep the schema from the broker that uses it.
   const withdraw = seen === undefined ? Effect.ignore(connection.query(`DELETE FROM ${held}`)) : Effect.void
   return {
     schema: store,
-    owners: new PgOwnerTable(connection, name, token),
-    renew: Effect.suspend(() => changeRow(`beats = beats + 1, pid = ${ownPid(connection)}`)).pipe(
-      Effect.flatMap((rows) => rows.length === 0 ? Effect.undefined : readRoster(connection))
+    owners: new PgOwnerTable(holder, name),
+    renew: Effect.suspend(() => holder.change(`beats = beats + 1, pid = ${ownPid(connection)}`)).pipe(
+      Effect.flatMap((isHolder) => isHolder ? readRoster(connection) : Effect.undefined)
     ),
-    openStore: openPostgres({ url: withSchema(url, store), ca, durability, adopts: host !== "", member, log }).pipe(
+    openStore: openPostgres({ url: storeUrl, ca, durability, adopts: host !== "", member, dataDirectory, log }).pipe(
       Effect.tapError(() => withdraw)
     ),
-    remove: Effect.asVoid(connection.query(removal(address.schema, token, derived)))
+    remove: holder.run(removal(address.schema, derived))
   }
 })
 
@@ -226,34 +228,38 @@ const decodeStage = Schema.decodeUnknownSync(Schema.Literals(Object.values(Stage
 class PgOwnerTable implements OwnerTable {
   private readonly connection: ClusterConnection
   private readonly name: string
-  private readonly token: PgTypes.Parameter
+  private readonly holder: LeaseHolder
   private readonly lost: Effect.Effect<never, StoreFailure>
 
-  /** `token` is that of the lease. */
-  constructor(connection: ClusterConnection, name: string, token: number) {
-    this.connection = connection
+  constructor(holder: LeaseHolder, name: string) {
+    this.connection = holder.connection
     this.name = name
-    this.token = number(token)
+    this.holder = holder
     this.lost = Effect.fail(storeFailure("locked", `store of ${name}: another emqttd has taken over this store`))
   }
 
   change(changes: ReadonlyArray<OwnerChange>, minToken: number) {
-    const { connection } = this
-    const called = connection.query(
-      `CALL ${connection.schema}.change_owners(${bigint(1)}, ${bigint(2)}, $3::text[], $4::bytea[], ${bigints(5)}, ` +
-        "$6::text[], $7::text[]::boolean[], NULL)",
-      this.token,
-      number(minToken),
-      texts(changes.map(({ _tag }) => _tag)),
-      bodies(changes.map(({ clientId }) => Buffer.from(clientId))),
-      numbers(changes.map((change) => "token" in change ? change.token : 0)),
-      texts(changes.map((change) => "from" in change ? change.from : "")),
-      texts(changes.map((change) => String("begins" in change && change.begins)))
+    const called = this.holder.query(
+      (token) =>
+        `CALL ${this.connection.schema}.change_owners(${token}, ${bigint(1)}, $2::text[], $3::bytea[], ${
+          bigints(4)
+        }, ` +
+        "$5::text[], $6::text[]::boolean[], NULL)",
+      [
+        number(minToken),
+        texts(changes.map(({ _tag }) => _tag)),
+        bodies(changes.map(({ clientId }) => Buffer.from(clientId))),
+        numbers(changes.map((change) => "token" in change ? change.token : 0)),
+        texts(changes.map((change) => "from" in change ? change.from : "")),
+        texts(changes.map((change) => String("begins" in change && change.begins)))
+      ],
+      ([result]) => result?.["answer"] !== null
     )
-    return Effect.flatMap(called, ([result]) => {
-      const answer = result?.["answer"]
+    return Effect.flatMap(called, (rows) => {
+      if (rows === undefined) return this.lost
+      const answer = rows[0]?.["answer"]
       if (answer === "ahead") return Effect.fail(storeFailure("failing", clockAhead))
-      return answer === null ? this.lost : Effect.succeed(decodeRows(answer).map((row) => row ?? undefined))
+      return Effect.succeed(decodeRows(answer).map((row) => row ?? undefined))
     })
   }
 
@@ -281,13 +287,7 @@ class PgOwnerTable implements OwnerTable {
   reach(stage: Stage): Effect.Effect<ReadonlyMap<string, Stage>, StoreFailure> {
     const { connection } = this
     return Effect.gen({ self: this }, function* () {
-      const raised = yield* connection.query(
-        `UPDATE ${connection.schema}.member SET stage = greatest(stage, $2) WHERE ${withSettings} ` +
-          `AND token = ${bigint(1)} AND NOT released RETURNING name`,
-        this.token,
-        PgTypes.int4(stage)
-      )
-      if (raised.length === 0) return yield* this.lost
+      if (!(yield* this.holder.change("stage = greatest(stage, $1)", PgTypes.int4(stage)))) return yield* this.lost
       const rows = yield* connection.query(`SELECT name, stage FROM ${connection.schema}.member`)
       return new Map(rows.map((row) => [String(row["name"]), decodeStage(row["stage"])]))
     })

@@ -1,0 +1,39 @@
+// Acts on the marks of a store whose database has gone back in time (store/Rewind.ts), once its sessions are read.
+// Invariant: a mark is deleted in the batch that stores its alert, or in a later one.
+import { Effect } from "effect"
+import { timeText } from "../../base/terminal/render.ts"
+import { thisNode } from "../../metrics/Alerts.ts"
+import { raisedBeside } from "../../metrics/generalAlerts.ts"
+import { commitsLost } from "../../store/alerts.ts"
+import { eachRecord } from "../../store/eachRecord.ts"
+import type { RecordRow } from "../../store/Engine.ts"
+import { readRewind, type Rewind, rewindKind } from "../../store/Rewind.ts"
+import type { Core } from "../start/startCore.ts"
+import type { DurableStore } from "./openStore.ts"
+
+export const reportRewinds = Effect.fnUntraced(
+  function* ({ services: { log } }: Core, { engine, journal }: DurableStore) {
+    const marks: Array<RecordRow> = []
+    yield* eachRecord(engine, rewindKind, (row) => marks.push(row))
+    if (marks.length === 0) return
+    const span = spanOf(marks.map(readRewind))
+    log.error(
+      "store: the database has gone back in time, and the broker goes on with what is left",
+      { span },
+      raisedBeside
+    )
+    log.alerts.report(
+      commitsLost,
+      thisNode,
+      `The database has gone back in time. Messages and other changes that were acknowledged ${span} may be lost.`
+    )
+    for (const { key } of marks) journal.deleteRecord(rewindKind, key)
+  }
+)
+
+/** Several nodes may have marked the store, each by its own clock. The text has whole seconds, so it rounds outwards. */
+const spanOf = (rewinds: ReadonlyArray<Rewind>): string => {
+  const times = rewinds.flatMap(({ from, until }) => [from, until])
+  const [from, until] = [Math.min(...times), timeText(Math.ceil(Math.max(...times) / 1000) * 1000)]
+  return from === 0 ? `before ${until}` : `from ${timeText(from)} until ${until}`
+}
