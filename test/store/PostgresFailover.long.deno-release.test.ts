@@ -112,8 +112,8 @@ describe.skipIf(missingPostgres !== undefined)("a broker with PostgreSQL", () =>
     publisher.send(publishBytes(4, 0x32, "t", { messageId: 1, payload: "replicated" }))
     const cancel = "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND query ~ "
     await eventually("the commit is cancelled", () => {
-      server.query(`${cancel} '^UPDATE'`)
-      return server.query(`${cancel} '^INSERT'`) === "t"
+      server.query(`${cancel} '/UPDATE'`)
+      return server.query(`${cancel} '/INSERT'`) === "t"
     })
     await eventually("the commit fails", () => failures() > 0)
     await publisher.expectNothing()

@@ -171,6 +171,9 @@ const startedAt = "extract(epoch FROM backend_start)::text"
 const introduce = `SELECT ${startedAt} AS started_at, ${mayTerminate} AS may_terminate FROM pg_stat_activity ` +
   "WHERE pid = pg_backend_pid()"
 
+/** Pgpool-II sends a SELECT to a standby unless it begins with this comment. A client cannot tell Pgpool-II from a server. */
+const onPrimary = "/*NO LOAD BALANCE*/"
+
 /** A statement without a response is looked at this often. */
 const watchMillis = 250
 const cancelWithin = "1 second"
@@ -204,11 +207,11 @@ class PgSession {
       this.silentMillis &&= 0
       return isUnreplicated(message) ? this.fail(unreplicated) : dispatch(message)
     }
-    driver.query = (...statement) =>
+    driver.query = (sql, ...rest) =>
       Effect.suspend(() => {
         this.silentMillis = 0
         this.isRunning.openUnsafe()
-        return query(...statement)
+        return query(onPrimary + sql, ...rest)
       }).pipe(Effect.ensuring(Effect.sync(() => this.silentMillis = undefined)))
   }
 
