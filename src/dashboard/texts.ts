@@ -248,6 +248,7 @@ export const texts = {
     replica: "Replica",
     version: "Version",
     memory: "Memory",
+    standby: "Database standby",
     uptime: "Uptime",
     alone: "This node is in no cluster.",
     add: "Add a node",

@@ -60,6 +60,8 @@ export interface SessionRow {
   readonly leftAt?: number
   /** Missing: the client may lack the retained values with QoS 0 since it has left. */
   readonly owed?: OwedRow
+  /** From this packet identifier on, the client may hold some that the store has lost (outgoing/StaleIdentifiers.ts). */
+  readonly staleFrom?: number
 }
 
 /** The retained values that the client may lack (session/outgoing/OwedStates.ts). */
@@ -310,6 +312,13 @@ export interface PackedBatches {
   commit(batches: ReadonlyArray<Uint8Array>): Effect.Effect<void, StoreFailure>
 }
 
+/**
+ * Whether the commits of a database server wait for a standby. "none": the server shows no standby. A managed service may
+ * still replicate its disk. The most alarming comes first.
+ */
+export const standbys = ["asynchronous", "none", "synchronous"] as const
+export type Standby = (typeof standbys)[number]
+
 /** To read a page, pass the last key of the previous page. An empty page means the end. */
 export interface Engine {
   /** A name for the log, such as "sqlite ./data/store.sqlite". */
@@ -326,6 +335,8 @@ export interface Engine {
   readonly losses?: LossFeed | undefined
   /** Fails when another broker has taken the store over. Undefined if that cannot happen. */
   readonly whenLost?: Effect.Effect<never, StoreFailure> | undefined
+  /** Undefined unless the store is on a database server. */
+  readonly standby?: Standby | undefined
   /** Set if the store was opened with rows of another format. */
   readonly migration?: Migration | undefined
   /** Set if the store can have a replica, and can be one. */

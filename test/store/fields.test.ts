@@ -85,6 +85,7 @@ const anySession = (random: Random) =>
     owner: random.maybe(() => `user ${random.one(texts)}`),
     reachesTenants: random.maybe(() => random.chance(2)),
     expirySetting: random.one([undefined, null, 0, 7_200_000, Infinity]),
+    staleFrom: random.maybe(() => random.one(numbers)),
     leftAt: random.maybe(() => random.one(numbers))
   })
 

@@ -83,6 +83,7 @@ export class RandomBatches {
       session(number, {
         expirySetting: random.one([null, 0, Infinity]),
         leftAt: now,
+        staleFrom: 65,
         reachesTenants: random.chance(2)
       }),
       session(number, { outdated: true, will: { packet: this.bytes(), delaySeconds: 5, dueAt: now } }),

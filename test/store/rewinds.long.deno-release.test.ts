@@ -165,6 +165,26 @@ describe.skipIf(missingPostgres !== undefined)(`a database that goes back in tim
       }
     }))
 
+  test("a role without privileges sees whether its commits wait for a standby", () =>
+    Effect.gen(function* () {
+      const primary = yield* started(() => PostgresServer.start())
+      primary.query("CREATE ROLE plain LOGIN; GRANT CREATE ON DATABASE postgres TO plain")
+      const url = primary.url("s").replace("emqttd@", "plain@")
+      const seen = (durability: "fsync" | "process" = "fsync") =>
+        Effect.scoped(Effect.map(openPostgres({ url, durability }), ({ standby }) => standby))
+      const holds = (sql: string) => Effect.promise(() => eventually(sql, () => primary.query(sql) === "t"))
+      assert.strictEqual(yield* seen(), "none")
+      yield* started(() => primary.startStandby())
+      yield* holds("SELECT state = 'streaming' FROM pg_stat_replication")
+      assert.strictEqual(yield* seen(), "asynchronous")
+      primary.query("REVOKE SELECT ON pg_stat_replication FROM PUBLIC")
+      assert.strictEqual(yield* seen(), "none")
+      primary.query("ALTER SYSTEM SET synchronous_standby_names = '*'")
+      primary.query("SELECT pg_reload_conf()")
+      yield* holds("SELECT sync_state = 'sync' FROM pg_stat_replication")
+      assert.deepStrictEqual([yield* seen(), yield* seen("process")], ["synchronous", "asynchronous"])
+    }))
+
   describe.skipIf(missingPgpool !== undefined)(`Pgpool-II ${missingPgpool ?? ""}`, () => {
     test("a member reads its own commits while the standby is behind", () =>
       Effect.gen(function* () {

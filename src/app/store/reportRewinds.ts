@@ -1,7 +1,8 @@
 // Acts on the marks of a store whose database has gone back in time (store/Rewind.ts), once its sessions are read.
-// Invariant: a mark is deleted in the batch that stores its alert, or in a later one.
+// Invariant: a mark is deleted in the batch that stores its alert and its effect on the sessions, or in a later one.
 import { Effect } from "effect"
 import { timeText } from "../../base/terminal/render.ts"
+import { restoreStale } from "../../broker/session/outgoing/StaleIdentifiers.ts"
 import { thisNode } from "../../metrics/Alerts.ts"
 import { raisedBeside } from "../../metrics/generalAlerts.ts"
 import { commitsLost } from "../../store/alerts.ts"
@@ -11,23 +12,28 @@ import { readRewind, type Rewind, rewindKind } from "../../store/Rewind.ts"
 import type { Core } from "../start/startCore.ts"
 import type { DurableStore } from "./openStore.ts"
 
+/** Runs before any session moves or gets a client. Call its result when the sessions have begun. */
 export const reportRewinds = Effect.fnUntraced(
-  function* ({ services: { log } }: Core, { engine, journal }: DurableStore) {
+  function* ({ services, sessions }: Core, { engine, journal }: DurableStore) {
     const marks: Array<RecordRow> = []
     yield* eachRecord(engine, rewindKind, (row) => marks.push(row))
-    if (marks.length === 0) return
+    if (marks.length === 0) return () => {}
+    // A subscription with QoS 2 may be among the lost commits, so this concerns every session.
+    for (const { durable } of sessions.ofClients()) restoreStale(durable, { staleFrom: 1 })
+    const { log } = services
     const span = spanOf(marks.map(readRewind))
     log.error(
       "store: the database has gone back in time, and the broker goes on with what is left",
       { span },
       raisedBeside
     )
-    log.alerts.report(
-      commitsLost,
-      thisNode,
-      `The database has gone back in time. Messages and other changes that were acknowledged ${span} may be lost.`
-    )
-    for (const { key } of marks) journal.deleteRecord(rewindKind, key)
+    return () => {
+      const message =
+        `The database has gone back in time. Messages and other changes that were acknowledged ${span} may be lost.`
+      log.alerts.report(commitsLost, thisNode, message)
+      for (const session of sessions.ofClients()) session.save()
+      for (const { key } of marks) journal.deleteRecord(rewindKind, key)
+    }
   }
 )
 

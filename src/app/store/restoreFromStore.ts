@@ -73,7 +73,7 @@ export const restoreFromStore = Effect.fn("restoreFromStore")(function* (
   const recovery: Recovery = { services, sessions, store, found: [], subQueues: new Map(), read, expired, progress }
   const state = stateOf(recovery)
   for (const kind of order) yield* state[kind].restore
-  yield* reportRewinds(core, store)
+  const finishRewinds = yield* reportRewinds(core, store)
   store.clock.reportStart(services.log, { ...expired, delayed: services.delayed.countDue(now()) })
   services.delayed.reschedule(services.scheduler.clock.downtimes)
   if (read.sessions + read.retained + read.messages > 0) {
@@ -85,6 +85,7 @@ export const restoreFromStore = Effect.fn("restoreFromStore")(function* (
   const { engine } = store
   const beginSessions = engine === undefined ? Effect.void : Effect.suspend(() => {
     for (const { crashed, session } of recovery.found.splice(0)) beginRestored(session, crashed)
+    finishRewinds()
     sessions.transfers.mergeRestored()
     services.groups.begin()
     followDowntimes(core, store, engine)

@@ -48,10 +48,10 @@ const joinOwner = (by: string, owner: string): string => {
   return by === "" ? `\0${owner}` : by.slice(0, -1) + beforeOwner + JSON.stringify(owner) + by.slice(-1)
 }
 
-const joinTerms = (by: string, { expirySetting, leftAt, reachesTenants }: Terms): string => {
-  if (expirySetting === undefined && (leftAt ?? reachesTenants) === undefined) return by
-  const reach = reachesTenants === undefined ? "" : ` ${Number(reachesTenants)}`
-  const text = `${expirySetting === undefined ? "" : expirySetting} ${leftAt ?? ""}${reach}`
+const joinTerms = (by: string, { expirySetting, leftAt, reachesTenants, staleFrom }: Terms): string => {
+  if (expirySetting === undefined && (leftAt ?? reachesTenants ?? staleFrom) === undefined) return by
+  const more = ` ${reachesTenants === undefined ? "" : Number(reachesTenants)} ${staleFrom ?? ""}`.trimEnd()
+  const text = `${expirySetting === undefined ? "" : expirySetting} ${leftAt ?? ""}${more}`
   return by === "" ? `\x01${text}` : `${by.slice(0, -1)}${beforeTerms}${text}"]`
 }
 

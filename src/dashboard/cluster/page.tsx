@@ -76,6 +76,8 @@ const Nodes = () => {
             kind: "minor",
             cell: ({ status }) => status && `${status.version} · ${status.runtime}`
           },
+          nodes?.some(({ store }) => store.standby !== undefined) === true &&
+          { title: t.standby, kind: "minor", cell: ({ status }) => status?.store.standby },
           { title: texts.parts.clients, kind: "number", cell: ({ status }) => status?.connections },
           cluster !== undefined &&
           { title: c.waiting, kind: "number minor", cell: ({ member }) => member?.owed_messages },

@@ -41,6 +41,7 @@ export const statusLines = (status: Status): ReadonlyArray<string> => {
       ["memory", `${bytesText(memory.resident_bytes)} of ${bytesText(memory.limit_bytes)}`],
       ["event loop", `${status.event_loop_lag_ms} ms late`],
       ["store", store.failure === "" ? (store.full ? "full" : "ok") : `cannot write: ${store.failure}`],
+      ...store.standby === undefined ? [] : [["database standby", store.standby]],
       ...backup === undefined ? [] : [["last backup", backupText(backup, spanText)]],
       ...status.channels === 0 ? [["channels", noChannelAdvice]] : [],
       ["overload", overload.length === 0 ? "none" : "the broker refuses new clients:"],

@@ -212,6 +212,12 @@ const storeGauges = (
     Number(journal.admission.isOverQuota),
     "each"
   ),
+  gauge(
+    "store_synchronous_standby",
+    "1 if commits wait for a standby of PostgreSQL. Missing with other engines.",
+    engine?.standby === undefined ? [] : Number(engine.standby === "synchronous"),
+    "each"
+  ),
   gauge("store_losses", "Losses by damage that no operator has accepted.", losses.all.length),
   gauge("store_pending_bytes", "Changes that the store has not got yet.", journal.admission.pendingBytes),
   gauge(

@@ -4,6 +4,7 @@ import { HttpApiEndpoint } from "effect/http-api"
 import { sumOf } from "../../base/std/collections.ts"
 import type { Severity } from "../../metrics/AlertKind.ts"
 import { healthStates } from "../../metrics/AlertRow.ts"
+import { standbys } from "../../store/Engine.ts"
 import { type All, merged, missing } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
 import { Refused } from "../errors.ts"
@@ -53,9 +54,9 @@ export const Status = Schema.Struct({
   overload: Schema.Array(ReachedLimit),
   /**
    * `failure` says why the store cannot write, and is empty if it can. `pending_bytes` wait to be written. While it is
-   * `full`, it refuses new messages.
+   * `full`, it refuses new messages. With PostgreSQL, `standby` says whether commits wait for a standby.
    */
-  store: Schema.Struct({ failure: Schema.String, full: Schema.Boolean, pending_bytes: Schema.Finite }),
+  store: Schema.Struct({ failure: Schema.String, full: Schema.Boolean, pending_bytes: Schema.Finite, standby: Schema.optionalKey(Schema.Literals(standbys)) }),
   /** The last scheduled backup. Missing unless the node has a schedule, or has lost it. */
   backup: Schema.optionalKey(LastBackup),
   /** The number of channels for alerts. */
@@ -157,6 +158,11 @@ const combinedBackup = (all: All<Status>): Pick<Status, "backup"> => {
   return state === undefined ? {} : { backup: { state, age_seconds: age === Infinity ? null : age } }
 }
 
+const worstStandby = (all: ReadonlyArray<Status>): Pick<Status["store"], "standby"> => {
+  const standby = standbys.find((one) => all.some(({ store }) => store.standby === one))
+  return standby === undefined ? {} : { standby }
+}
+
 /** The figures are added up. A value that is the same on all nodes comes from the first response. */
 export const combinedStatus = (all: All<Status>): Status => ({
   ...all[0],
@@ -174,7 +180,8 @@ export const combinedStatus = (all: All<Status>): Status => ({
   store: {
     failure: all.map(({ store }) => store.failure).find((failure) => failure !== "") ?? "",
     full: all.some(({ store }) => store.full),
-    pending_bytes: sumOf(all, ({ store }) => store.pending_bytes)
+    pending_bytes: sumOf(all, ({ store }) => store.pending_bytes),
+    ...worstStandby(all)
   },
   ...combinedBackup(all),
   listeners: combinedListeners([all[0].listeners, ...all.slice(1).map(({ listeners }) => listeners)])

@@ -14,6 +14,7 @@ type Needs = Parts<
   | "builtIn"
   | "catchUp"
   | "currentSettings"
+  | "engine"
   | "extensions"
   | "isClosing"
   | "listeners"
@@ -66,7 +67,8 @@ export const nodeStatus = (node: Needs): Status => {
     store: {
       failure: journal.failing?.message ?? "",
       full: journal.admission.isOverQuota,
-      pending_bytes: journal.admission.pendingBytes
+      pending_bytes: journal.admission.pendingBytes,
+      ...node.engine?.standby && { standby: node.engine.standby }
     },
     ...ofFeatures,
     listeners: listListeners(node)

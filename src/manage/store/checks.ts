@@ -2,9 +2,11 @@
 import { Effect } from "effect"
 import { statfs } from "node:fs/promises"
 import { bytesText, counted } from "../../base/std/text.ts"
+import { isOnNetwork } from "../../config/nodeAddresses.ts"
 import { thisNode } from "../../metrics/Alerts.ts"
 import {
   diskNearlyFull,
+  noSynchronousStandby,
   storeDamaged,
   storeFailing,
   storeFull,
@@ -68,8 +70,22 @@ const ofLosses: AlertCheck<Parts<"currentSettings" | "losses" | "services">> = {
   }
 }
 
-export const checks: ReadonlyArray<AlertCheck<Parts<"clusteredNode" | "currentSettings" | "losses" | "services">>> = [
+/** One server may be the operator's choice, and a managed service may replicate it unseen. So that leaves health ok. */
+const ofStandby: AlertCheck<Parts<"currentSettings" | "engine">> = {
+  kinds: [noSynchronousStandby],
+  *find({ currentSettings, engine }) {
+    const standby = engine?.standby
+    if (standby === undefined || standby === "synchronous" || !isOnNetwork(currentSettings)) return
+    const about = { kind: noSynchronousStandby, subject: "database" }
+    yield standby === "asynchronous"
+      ? { ...about, message: "Commits do not wait for a standby, so a failover can lose acknowledged messages." }
+      : { ...about, message: "The server shows no standby, so the cluster depends on it.", own: { severity: "info" } }
+  }
+}
+
+export const checks: ReadonlyArray<AlertCheck<Parts<"clusteredNode" | "currentSettings" | "engine" | "losses" | "services">>> = [
   ofWrites,
   ofDisk,
-  ofLosses
+  ofLosses,
+  ofStandby
 ]

@@ -12,7 +12,7 @@ import type { PgConnector } from "./PgConnector.ts"
 import { synchronous } from "./prepareWriter.ts"
 import type { Progress } from "./Progress.ts"
 import { begin } from "./serverDefaults.ts"
-import { bigint, number, type PgStep, type Query } from "./sql.ts"
+import { bigint, number, type PgStep, type Query, type Row } from "./sql.ts"
 
 export const runSteps = <A>(name: string, steps: () => Step<PgStep<unknown>, A>): Effect.Effect<A, StoreFailure> =>
   Effect.gen(function* () {
@@ -49,7 +49,7 @@ export class PgAccess {
       : this.query(sql, ...parameters)
 
   /** Runs outside of any transaction, and needs no lease. */
-  readonly unchecked: Query = (...statement) =>
+  readonly unchecked = (...statement: Parameters<Query>): Effect.Effect<ReadonlyArray<Row>, StoreFailure> =>
     this.connections.reader.use((connection) => queryOn(connection)(...statement))
 
   readonly isInTransaction = (): boolean => this.open !== undefined

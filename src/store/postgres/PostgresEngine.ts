@@ -10,6 +10,7 @@ import {
   mayPass,
   type OpenEngine,
   type OpenReader,
+  type Standby,
   type StoredHighest,
   type StoreFailure,
   storeFailure
@@ -37,6 +38,7 @@ import { beginRun, type RewindParts } from "./rewinds.ts"
 import { hasTable } from "./schema.ts"
 import { defaultsWarnings } from "./serverDefaults.ts"
 import { type PgStep, type Query, recordKeyText, texts } from "./sql.ts"
+import { StandbyWatch } from "./StandbyWatch.ts"
 
 export interface PostgresOptions {
   /** postgres://user:password@host:port/database?schema=emqttd */
@@ -68,6 +70,7 @@ interface Parts {
   readonly feed: LossFeed
   readonly migration: EngineMigration | undefined
   readonly whenLost: Effect.Effect<never, StoreFailure>
+  readonly standbys: StandbyWatch
   /** Commits and maintenance take turns. */
   readonly turn: Semaphore.Semaphore
   /** False if the database's encoding lacks some characters. */
@@ -101,6 +104,10 @@ class PostgresEngine extends PageReader implements Engine {
     this.highest = store.highest
     this.whenLost = parts.whenLost
     this.parts = parts
+  }
+
+  get standby(): Standby {
+    return this.parts.standbys.standby
   }
 
   commit(changes: Changes, now: number): Effect.Effect<void, StoreFailure> {
@@ -222,7 +229,10 @@ export const openPostgres = (options: PostgresOptions): OpenEngine =>
     )
     const store = yield* runSteps(name, () => LogStore.open(tables, losses, limits))
     const takesAllTexts = encoding === "UTF8" || encoding === "SQL_ASCII"
-    const parts = { name, access, tables, store, feed, takesAllTexts, whenLost, turn: Semaphore.makeUnsafe(1) }
+    const standbys = new StandbyWatch({ query: access.unchecked, durability, hosts: address.database.servers.length })
+    yield* standbys.look
+    yield* Effect.forkScoped(standbys.keep)
+    const parts = { name, access, tables, store, feed, takesAllTexts, whenLost, standbys, turn: Semaphore.makeUnsafe(1) }
     const engine = new PostgresEngine({
       ...parts,
       migration: yield* openMigration(parts, { schema, version, log }, limits)

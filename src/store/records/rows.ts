@@ -41,7 +41,8 @@ const sessionFields = new Fields<Omit<SessionRow, "clientId" | "connected" | "ex
     userEpoch: [8, number],
     expirySetting: [9, orNull(number)],
     leftAt: [10, number],
-    owed: [14, new Fields<OwedRow>({ since: [1, number], droppedSince: [2, number], deletions: [3, text] })]
+    owed: [14, new Fields<OwedRow>({ since: [1, number], droppedSince: [2, number], deletions: [3, text] })],
+    staleFrom: [15, number]
   }
 )
 

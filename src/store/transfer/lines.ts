@@ -68,6 +68,7 @@ const Line = Schema.Union([
       expiry_setting: Schema.optionalKey(Schema.Union([EndlessNumber, Schema.Literal("own")])),
       reaches_tenants: Schema.optionalKey(Schema.Boolean),
       user_epoch: Schema.optionalKey(Number0),
+      stale_from: Schema.optionalKey(Number0),
       left_at: Schema.optionalKey(Number0),
       owed: Schema.optionalKey(Schema.Struct({
         since: Schema.optionalKey(Number0),
@@ -138,6 +139,7 @@ export const sessionLine = (
     owner,
     reachesTenants,
     session,
+    staleFrom,
     token,
     userEpoch,
     userName,
@@ -165,6 +167,7 @@ export const sessionLine = (
     ...(expirySetting === undefined ? {} : { expiry_setting: expirySetting === null ? "own" : endless(expirySetting) }),
     ...(reachesTenants === undefined ? {} : { reaches_tenants: reachesTenants }),
     ...(userEpoch === undefined ? {} : { user_epoch: userEpoch }),
+    ...(staleFrom === undefined ? {} : { stale_from: staleFrom }),
     ...(leftAt === undefined ? {} : { left_at: leftAt }),
     ...owed && {
       owed: {
@@ -198,6 +201,7 @@ export const sessionOf = ({ session: row }: Extract<Line, { session: unknown }>)
     : { expirySetting: row.expiry_setting === "own" ? null : finite(row.expiry_setting) }),
   ...(row.reaches_tenants === undefined ? {} : { reachesTenants: row.reaches_tenants }),
   ...(row.user_epoch === undefined ? {} : { userEpoch: row.user_epoch }),
+  ...(row.stale_from === undefined ? {} : { staleFrom: row.stale_from }),
   ...(row.left_at === undefined ? {} : { leftAt: row.left_at }),
   ...row.owed && {
     owed: {

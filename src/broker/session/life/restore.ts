@@ -10,6 +10,7 @@ import { deletionOf } from "../doubt/sessionEnd.ts"
 import { DurableState, expiryColumns, leftAtOf, userColumns } from "../DurableState.ts"
 import { hasClusterColumns, type SessionMove } from "../move/SessionMove.ts"
 import { graceMillis } from "../outgoing/queueCapacity.ts"
+import { restoreStale, staleColumn } from "../outgoing/StaleIdentifiers.ts"
 import type { SubscribingSession } from "../subscriptions/subscriptionRequests.ts"
 import { Subscriptions } from "../subscriptions/Subscriptions.ts"
 import type { AttachedSession } from "./attachment.ts"
@@ -30,7 +31,8 @@ export const sessionRowOf = (session: RestoredSession): Omit<SessionRow, "sessio
     ...userColumns(session),
     ...session.isOfClient && expiryColumns(session),
     ...session.lazyMove?.columns,
-    ...owedColumn(session)
+    ...owedColumn(session),
+    ...staleColumn(session.durable)
   }
   const login = { ...reachColumn(session), ...epochColumn(session) }
   return { clientId, expiryMillis, expiresAt, connected, will, zone, ...columns, ...login }
@@ -52,6 +54,7 @@ export const restoreSession = (
   session.userName = row.userName
   restoreReach(session, row)
   restoreEpoch(session, row)
+  restoreStale(session.durable, row)
   changeOwner(session, parseOwner(row.owner))
   if (hasClusterColumns(row)) session.move.restore(row)
   session.expiryMillis = row.expiryMillis

@@ -19,6 +19,7 @@ import { DurableState, leftAtOf } from "../DurableState.ts"
 import { LastWill } from "../LastWill.ts"
 import { setTimer } from "../life/deadlines.ts"
 import { clientReturned } from "../life/wills.ts"
+import { restoreStale } from "../outgoing/StaleIdentifiers.ts"
 import { reportDrops } from "../reportDrops.ts"
 import type { Session } from "../Session.ts"
 import type { SessionServices } from "../SessionServices.ts"
@@ -492,6 +493,7 @@ const recreate = (session: Session, state: SessionState, done: (batch: number) =
   if (row.will !== null) session.lastWill = LastWill.restore(row.will, row, services, from.node)
   move.willChanges()
   if (journal.enabled) session.durable = new DurableState(journal, unusedNumber(services, state), 0)
+  restoreStale(session.durable, row)
   session.save()
   if (awaitingPubrel.length > 0) session.awaitingPubrel.takeOver(awaitingPubrel)
   move.messages.install(state)

@@ -60,9 +60,9 @@ export class InflightWindow {
   private slots: Array<InflightEntry>
   private lastIdentifier = 0
   /** The first packet identifier for new exchanges. */
-  private first = 1
+  first = 1
   /** The last packet identifier for new exchanges. */
-  private last = 65_535
+  last = 65_535
   private nextOrder = 1
 
   constructor(capacity: number, memory = new QueuedMemory(Infinity)) {
@@ -97,19 +97,29 @@ export class InflightWindow {
     return this.nextOrder - 1 - this.size
   }
 
+  /** The identifier of the next exchange. The caller must first check that there are fewer than `identifiers`. */
+  get next(): number {
+    if (this.size * 4 >= this.slots.length * 3) this.grow()
+    const mask = this.slots.length - 1
+    let identifier = this.lastIdentifier
+    do identifier = identifier < this.first || identifier >= this.last ? this.first : identifier + 1
+    while (this.slots[identifier & mask]?.state !== ExchangeState.Free)
+    return identifier
+  }
+
+  /** If the identifiers have passed this one of their range, they go on from there. */
+  returnTo(identifier: number): void {
+    if (identifier >= this.first) this.lastIdentifier = Math.min(this.lastIdentifier, identifier - 1)
+  }
+
   /**
    * Opens an exchange under an identifier that is not in use [MQTT-2.3.1-4] [MQTT5-2.2.1-4]. The caller must first
    * check that there are fewer exchanges than `identifiers`.
    */
   open(message: Message, route: Route | null, qos: 1 | 2, retain: boolean, now: number): InflightEntry {
-    if (this.size * 4 >= this.slots.length * 3) this.grow()
-    const mask = this.slots.length - 1
-    let identifier = this.lastIdentifier
-    let entry: InflightEntry | undefined
-    do {
-      identifier = identifier < this.first || identifier >= this.last ? this.first : identifier + 1
-      entry = this.slots[identifier & mask]
-    } while (entry === undefined || entry.state !== ExchangeState.Free)
+    const identifier = this.next
+    const entry = this.slots[identifier & (this.slots.length - 1)]
+    invariant(entry !== undefined, "the next identifier has a slot")
     this.lastIdentifier = identifier
     this.size++
     entry.packetIdentifier = identifier

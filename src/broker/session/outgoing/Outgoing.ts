@@ -8,6 +8,8 @@ import { baseCapacity } from "../../../config/sections/queue.ts"
 import { isOfClient } from "../../../config/sessionIds.ts"
 import { noOwner, type Owner } from "../../../metrics/ledger/Owner.ts"
 import { expiryGraceMillis, type Message } from "../../../mqtt/Message.ts"
+import { PacketType } from "../../../mqtt/Packet.ts"
+import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { Shape } from "../../../mqtt/publishLayout.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { DurableDelivery } from "../../../store/DurableDelivery.ts"
@@ -37,6 +39,7 @@ import { PacketWriter, wouldCutOff } from "./PacketWriter.ts"
 import { isPresent, mayGrow, type QueueClient, type QueueLoad, storedCapacityOf } from "./queueCapacity.ts"
 import type { QueuedMemory } from "./QueuedMemory.ts"
 import { type DrawingParts, RetainedDeliveries } from "./RetainedDeliveries.ts"
+import { type StaleIdentifiers, staleIdentifiersOf } from "./StaleIdentifiers.ts"
 import { nextInOrder, orderOf, positionFor } from "./TopicOrder.ts"
 import { WithheldMessages } from "./WithheldMessages.ts"
 
@@ -216,7 +219,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     } else if (this.retained !== null && this.retained.before(message, route) !== undefined) {
       // The retained message of its topic goes first.
     } else if (qos > 0) {
-      if (this.queue.size === 0 && this.backlog === null && this.exchanges.canBegin && !this.postpones(message)) {
+      if (this.queue.size === 0 && this.backlog === null && this.mayBegin(qos) && !this.postpones(message)) {
         this.retained?.sent(message)
         return this.exchanges.begin(message, route, route.retainAsPublished && message.retain, record)
       }
@@ -467,7 +470,20 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
   }
 
   acknowledge(type: number, packetIdentifier: number, reasonCode: number): void {
+    const stale = type === PacketType.Pubcomp ? staleIdentifiersOf(this.durable) : undefined
+    if (stale?.takesPubcomp(this, packetIdentifier) === true) return
     this.exchanges.acknowledge(type, packetIdentifier, reasonCode)
+  }
+
+  /** True if a new message with this QoS above 0 may go now. */
+  private mayBegin(qos: number): boolean {
+    const { connection, exchanges: { canBegin } } = this
+    const stale = canBegin && qos === 2 ? staleIdentifiersOf(this.durable) : undefined
+    return stale === undefined || connection === null ? canBegin : this.allowsQos2(stale, connection)
+  }
+
+  private allowsQos2(stale: StaleIdentifiers, connection: ClientConnection): boolean {
+    return stale.allowsNext(this, connection, (one) => this.writer.writePubrel(connection, one, ReasonCode.Success))
   }
 
   // --- messages out ------------------------------------------------------------------------------------------------
@@ -513,7 +529,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
         // The message may have to wait for the store behind that one.
         continue
       }
-      if (message.qos > 0 && route.qos > 0 && !exchanges.canBegin) return false
+      if (message.qos > 0 && route.qos > 0 && !this.mayBegin(Math.min(message.qos, route.qos))) return false
       if (this.postpones(message)) return false
       if (next === queue.held?.first) queue.takeHeld()
       else queue.shift()
@@ -549,7 +565,8 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     return {
       isPaused: (route) => acl?.pauses(route) === true,
       mayDraw: (route) =>
-        !connection.outlet.congested && !memory.backpressure.isPaused(this) && (route.qos === 0 || exchanges.canBegin),
+        !connection.outlet.congested && !memory.backpressure.isPaused(this) &&
+        (route.qos === 0 || this.mayBegin(route.qos)),
       postpones: (message, route) =>
         (Math.min(message.qos, route.qos) === 0 && exchanges.hasUnsentOn(message.topic)) || this.postpones(message),
       // [MQTT-3.3.1-8] [MQTT5-3.3.1-9] RETAIN is 1 for a new subscription. An alert names each message that is withheld.

@@ -61,7 +61,7 @@ const splitOwner = (text: string): readonly [by: string, owner: string] => {
   return [text.slice(0, at) + text.slice(-1), String(JSON.parse(text.slice(at + beforeOwner.length, -1)))]
 }
 
-export type Terms = Pick<SessionRow, "expirySetting" | "leftAt" | "reachesTenants">
+export type Terms = Pick<SessionRow, "expirySetting" | "leftAt" | "reachesTenants" | "staleFrom">
 
 const splitTerms = (text: string): readonly [by: string, terms: Terms] => {
   if (text.startsWith("\x01")) return ["", readTerms(text.slice(1))]
@@ -71,11 +71,12 @@ const splitTerms = (text: string): readonly [by: string, terms: Terms] => {
 
 /** Such as "Infinity 1700000000000 1" or "null ". */
 const readTerms = (text: string): Terms => {
-  const [setting = "", leftAt = "", reach = ""] = text.split(" ")
+  const [setting = "", leftAt = "", reach = "", stale = ""] = text.split(" ")
   return {
     ...(setting === "" ? {} : { expirySetting: setting === "null" ? null : Number(setting) }),
     ...(leftAt === "" ? {} : { leftAt: Number(leftAt) }),
-    ...(reach === "" ? {} : { reachesTenants: reach === "1" })
+    ...(reach === "" ? {} : { reachesTenants: reach === "1" }),
+    ...(stale === "" ? {} : { staleFrom: Number(stale) })
   }
 }
 

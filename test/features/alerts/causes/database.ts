@@ -1,8 +1,13 @@
 // The alerts about PostgreSQL as a store.
+import { assert } from "@effect/vitest"
+import { onTestFinished } from "vitest"
 import type { Settings } from "../../../../src/config/Settings.ts"
-import { commitsLost } from "../../../../src/store/alerts.ts"
-import { missingPostgres, PostgresDatabase } from "../../../support/PostgresServer.ts"
+import { commitsLost, noSynchronousStandby } from "../../../../src/store/alerts.ts"
+import { adminCall } from "../../../support/adminCall.ts"
+import { eventually } from "../../../support/eventually.ts"
+import { missingPostgres, PostgresDatabase, PostgresServer } from "../../../support/PostgresServer.ts"
 import type { Cause } from "../Cause.ts"
+import { withToml } from "../losing.ts"
 
 const applies = missingPostgres === undefined
 
@@ -31,5 +36,26 @@ export const causes: ReadonlyArray<Cause> = [{
     await (await scene.startOther(start)).end()
     await scene.start(start)
     return { count: 1, message: /acknowledged from \S+Z until \S+Z may be lost/ }
+  }
+}, {
+  kind: noSynchronousStandby,
+  applies,
+  cause: async ({ start }) => {
+    const primary = PostgresServer.start()
+    onTestFinished(() => primary.stop())
+    const inCluster = withToml(`cluster = { listen = "127.0.0.1:0", secret = "the secret of this cluster of one" }`)
+    const node = await start((settings) => storedIn(primary.url("s"))(inCluster(settings)))
+    const status = async () => (await adminCall(node, "GET", "/api/v1/status")).body
+    const alone = await status()
+    assert.deepStrictEqual([alone.store.standby, alone.health.state], ["none", "ok"])
+    const standby = primary.startStandby()
+    onTestFinished(() => standby.stop())
+    await eventually("the broker sees the standby", async () => (await status()).store.standby === "asynchronous")
+    assert.strictEqual((await status()).health.state, "degraded")
+    const end = () => {
+      primary.query("ALTER SYSTEM SET synchronous_standby_names = '*'")
+      primary.query("SELECT pg_reload_conf()")
+    }
+    return { subject: "database", message: /failover can lose/, end }
   }
 }]
