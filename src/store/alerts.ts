@@ -92,7 +92,8 @@ export const noSynchronousStandby: AlertKind = {
   name: "no_synchronous_standby",
   severity: "warning",
   title: "The database has no synchronous standby",
-  advice: "Set synchronous_standby_names in PostgreSQL, or synchronous_mode in Patroni, and leave store.durability at " +
+  advice:
+    "Set synchronous_standby_names in PostgreSQL, or synchronous_mode in Patroni, and leave store.durability at " +
     "fsync. If your provider replicates the disk, or you accept the risk, run: emqttd ctl alerts silence --kind " +
     "no_synchronous_standby",
   manual: "docs/operate/store.md#check-the-standby",

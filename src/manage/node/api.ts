@@ -56,7 +56,12 @@ export const Status = Schema.Struct({
    * `failure` says why the store cannot write, and is empty if it can. `pending_bytes` wait to be written. While it is
    * `full`, it refuses new messages. With PostgreSQL, `standby` says whether commits wait for a standby.
    */
-  store: Schema.Struct({ failure: Schema.String, full: Schema.Boolean, pending_bytes: Schema.Finite, standby: Schema.optionalKey(Schema.Literals(standbys)) }),
+  store: Schema.Struct({
+    failure: Schema.String,
+    full: Schema.Boolean,
+    pending_bytes: Schema.Finite,
+    standby: Schema.optionalKey(Schema.Literals(standbys))
+  }),
   /** The last scheduled backup. Missing unless the node has a schedule, or has lost it. */
   backup: Schema.optionalKey(LastBackup),
   /** The number of channels for alerts. */

@@ -83,7 +83,9 @@ const ofStandby: AlertCheck<Parts<"currentSettings" | "engine">> = {
   }
 }
 
-export const checks: ReadonlyArray<AlertCheck<Parts<"clusteredNode" | "currentSettings" | "engine" | "losses" | "services">>> = [
+export const checks: ReadonlyArray<
+  AlertCheck<Parts<"clusteredNode" | "currentSettings" | "engine" | "losses" | "services">>
+> = [
   ofWrites,
   ofDisk,
   ofLosses,

@@ -232,7 +232,17 @@ export const openPostgres = (options: PostgresOptions): OpenEngine =>
     const standbys = new StandbyWatch({ query: access.unchecked, durability, hosts: address.database.servers.length })
     yield* standbys.look
     yield* Effect.forkScoped(standbys.keep)
-    const parts = { name, access, tables, store, feed, takesAllTexts, whenLost, standbys, turn: Semaphore.makeUnsafe(1) }
+    const parts = {
+      name,
+      access,
+      tables,
+      store,
+      feed,
+      takesAllTexts,
+      whenLost,
+      standbys,
+      turn: Semaphore.makeUnsafe(1)
+    }
     const engine = new PostgresEngine({
       ...parts,
       migration: yield* openMigration(parts, { schema, version, log }, limits)
