@@ -3,6 +3,7 @@ import { Effect } from "effect"
 import { eachRecord, eachRetained, eachSession } from "../eachRecord.ts"
 import { type Engine, growingChanges, type StoreFailure, type StoreReader } from "../Engine.ts"
 import { backlogKind, replicationKind } from "../replication/records.ts"
+import { rewindKind } from "../Rewind.ts"
 import {
   alertRecordKind,
   budgetKind,
@@ -32,6 +33,7 @@ const aboutTheNode = [
   usageStoreKind,
   notificationLogKind,
   alertRecordKind,
+  rewindKind,
   deviceRecordKind
 ]
 
@@ -46,7 +48,9 @@ export const isEmpty = Effect.fnUntraced(function* (
 
 /** A damaged store may only look empty, and an alert may be the only record of a loss. Devices count too. */
 export const mayHaveData = Effect.fnUntraced(function* (reader: StoreReader) {
-  if ((yield* reader.recordKinds).some((kind) => kind === alertRecordKind || kind === deviceRecordKind)) return true
+  if ((yield* reader.recordKinds).some((kind) => [alertRecordKind, rewindKind, deviceRecordKind].includes(kind))) {
+    return true
+  }
   return !(yield* isEmpty(reader)) || reader.damaged.size > 0 || (yield* reader.errors).length > 0
 })
 
