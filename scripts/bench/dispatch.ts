@@ -120,6 +120,12 @@ const benchmarks = new Map(Object.entries<Benchmark>({
     variables: "HOPS=600",
     command: ["scripts/bench/clusterTimes.ts"]
   },
+  replicas: {
+    does: "measure what the replicas of stores cost, beside the last release, into docs/reference/benchmarks.md",
+    variables: "WARMUP=20 SECS=10 RUNS=3 MB=5000 ONLY=cpu|snapshot",
+    needs: "executable",
+    command: ["scripts/bench/replicas.ts"]
+  },
   move: {
     does: "measure the move of a session with a long queue",
     variables: "MIB=1000 BYTES=16000",

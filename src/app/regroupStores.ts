@@ -20,6 +20,7 @@ import { type Engine, growingChanges, noChanges } from "../store/Engine.ts"
 import { lossKind } from "../store/Loss.ts"
 import { openEngine } from "../store/openEngine.ts"
 import { memberStoreKind } from "../store/postgres/MemberStores.ts"
+import { moveReplicas } from "../store/replication/ReplicaFiles.ts"
 import { alertRecordKind, deadLetterKind, pluginStateKind, receiptKind, usageKind } from "../store/StoredState.ts"
 import { emptyStore } from "../store/transfer/emptyStore.ts"
 import { awaitBatch } from "../store/whenCommitted.ts"
@@ -57,7 +58,10 @@ export const regroupStores = Effect.fnUntraced(function* (settings: Settings, re
   const open = (worker: number) =>
     openEngine(storeOfWorker(settings, worker), workerDirectory(settings.node.dataDir, worker), log)
   const successor = yield* open(staying[0]?.worker ?? 1)
+  const folderOf = (worker: number) => workerDirectory(settings.node.dataDir, worker)
   for (const { leftovers, owner } of results) {
+    // The first worker always runs.
+    if (owner.worker > 1) yield* moveReplicas(folderOf(owner.worker), folderOf(1))
     yield* Effect.scoped(Effect.flatMap(open(owner.worker), (engine) =>
       // The node goes on using its first store.
       owner.worker === 1 ? rename(engine, owner) : retire(engine, successor, leftovers)))

@@ -74,7 +74,8 @@ export class Holder {
       const isNewer = found.contents.position.commit > other.contents.position.commit
       place.replica = isNewer ? found : other
       const former = isNewer ? other : found
-      yield* this.logged(mark.owner, former.contents.position.commit === 0 ? this.moveAside(former) : former.remove)
+      const isContained = former.contents.position.commit > 0 && found.contents.since === other.contents.since
+      yield* this.logged(mark.owner, isContained ? former.remove : this.moveAside(former))
     }
   })
 

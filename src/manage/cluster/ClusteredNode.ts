@@ -72,7 +72,7 @@ export interface LeaveOptions {
 
 /** The sessions, messages or records of one kind on a node, and the reason if they cannot move. */
 export interface HeldState {
-  readonly kind: StateKind
+  readonly kind: StateKind | "replicas"
   readonly count: number
   readonly reason: string | undefined
 }

@@ -51,11 +51,27 @@ const foldersIn = (parent: string): ReadonlyArray<string> =>
   !fs.existsSync(parent) ? [] : fs.readdirSync(parent, { withFileTypes: true })
     .flatMap((entry) => entry.isDirectory() ? path.join(parent, entry.name) : [])
 
+const [heldFolder, asideFolder] = ["replicas", "replicas-set-aside"]
+
+/** Gives the replicas of a former worker to one that stays. Neither may run. */
+export const moveReplicas = (fromDir: string, toDir: string): Done =>
+  attempt(() => {
+    for (const parent of [heldFolder, asideFolder]) {
+      for (const folder of foldersIn(path.join(fromDir, parent))) moveInto(path.join(toDir, parent), folder)
+    }
+  })
+
+const moveInto = (parent: string, folder: string): void => {
+  createDataFolder(parent)
+  fs.renameSync(folder, path.join(parent, path.basename(folder)))
+  syncFolder(parent)
+}
+
 export const replicaFiles = (
   dataDir: string,
   options: Pick<SqliteOptions, "durability" | "log" | "savesMemory">
 ): ReplicaFiles => {
-  const [held, aside] = [path.join(dataDir, "replicas"), path.join(dataDir, "replicas-set-aside")]
+  const [held, aside] = [path.join(dataDir, heldFolder), path.join(dataDir, asideFolder)]
   const remove = (folder: string) =>
     Effect.tryPromise({
       try: async () => {
@@ -65,12 +81,7 @@ export const replicaFiles = (
       },
       catch: failure
     })
-  const setAside = (folder: string) =>
-    attempt(() => {
-      createDataFolder(aside)
-      fs.renameSync(folder, path.join(aside, path.basename(folder)))
-      syncFolder(aside)
-    })
+  const setAside = (folder: string) => attempt(() => moveInto(aside, folder))
   const list = Effect.gen(function* () {
     const found: Array<Mark & { readonly folder: string }> = []
     for (const folder of yield* attempt(() => foldersIn(held))) {

@@ -1,10 +1,13 @@
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
+import { readFileSync } from "node:fs"
 import { join } from "node:path"
 import { chooseHolder } from "../../../src/cluster/storeReplicas/chooseHolder.ts"
+import { removeSecrets } from "../../../src/features/backups/removeSecrets.ts"
 import { backlogKind } from "../../../src/store/replication/records.ts"
 import { openSqliteReader } from "../../../src/store/sqlite/openReader.ts"
 import { openSqlite } from "../../../src/store/sqlite/SqliteEngine.ts"
+import { exportStore } from "../../../src/store/transfer/exportStore.ts"
 import { Random } from "../../mqtt/generators.ts"
 import { RandomBatches } from "../../store/modelBatches.ts"
 import { changes, numbers, queued, session } from "../../store/rows.ts"
@@ -179,6 +182,25 @@ describe("a replica gets a new snapshot", () => {
     assert.deepInclude(await run(b.replicas.holder.read("a", ({ stats }) => stats)), { deliveries: 5 })
     assert.strictEqual(currencyOn(b, "a"), "unproven")
   })
+})
+
+it("neither an export nor a backup without secrets has the backlog", async () => {
+  const [a] = await startPair()
+  await network.stop("b")
+  const secret = (value) => changes({ records: [{ kind: "secret", key: "k", value }] })
+  await a.commit(secret(Buffer.from("the former password")))
+  await a.commit(secret(null))
+  await network.stop("a")
+  const file = join(a.folder, "store.sqlite")
+  const kinds = []
+  await run(Effect.scoped(Effect.flatMap(
+    openSqliteReader(file),
+    (reader) => exportStore(reader, (lines) => Effect.sync(() => kinds.push(...lines.flatMap(Object.keys))))
+  )))
+  assert.deepStrictEqual(kinds, ["emqttd_store", "session"])
+  assert.isTrue(readFileSync(file).includes("the former password"))
+  await removeSecrets(file, { kinds: [], redact: () => Promise.resolve(null) }, () => {})
+  assert.isFalse(readFileSync(file).includes("the former password"))
 })
 
 describe("a replica with commits that its owner lacks is set aside", () => {

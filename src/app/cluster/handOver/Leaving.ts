@@ -14,9 +14,10 @@ import type { Extensions } from "../../../manage/feature/Extensions.ts"
 import type { Parts } from "../../../manage/server/NodeParts.ts"
 import { callerIsTold, nothingIsLost } from "../../../metrics/generalAlerts.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
-import type { HandOver, HandOvers, StateKind } from "../../../store/StoredState.ts"
+import type { HandOver, HandOvers } from "../../../store/StoredState.ts"
 import { commitLastBatches } from "../../Shutdown.ts"
 import { auditHandOver } from "./auditHandOver.ts"
+import { strandedReplicas, untilReplaced } from "./heldReplicas.ts"
 
 /** A move can bring new state, such as a will. So the kinds get further rounds. */
 const maxRounds = 10
@@ -25,6 +26,8 @@ const maxRounds = 10
 export type StartedBroker = () =>
   | Parts<"auditLog" | "currentSettings" | "listeners" | "nodeSettings" | "services">
   | undefined
+
+type Kind = HeldState["kind"]
 
 type Services = Pick<SessionServices, "journal" | "log" | "scheduler" | "settings">
 
@@ -48,7 +51,7 @@ export class Leaving {
   /** The state that the last leave has not moved. */
   leftovers: ReadonlyArray<HeldState> = []
   private readonly ofCore: Partial<HandOvers>
-  private readonly failures = new Map<StateKind, string>()
+  private readonly failures = new Map<Kind, string>()
   private readonly node: RestoredNode
   private readonly services: Services
   private readonly started: StartedBroker
@@ -65,8 +68,8 @@ export class Leaving {
   }
 
   /** The kinds move in this order. */
-  private get handOvers(): ReadonlyMap<StateKind, HandOver> {
-    const all = new Map<StateKind, HandOver>()
+  private get handOvers(): ReadonlyMap<Kind, HandOver> {
+    const all = new Map<Kind, HandOver>()
     for (const some of [this.ofCore, ...this.extensions.hooks.flatMap(({ handOvers }) => handOvers ?? [])]) {
       for (const [kind, next] of Record.toEntries(some as HandOvers)) all.set(kind, inTurn(all.get(kind), next))
     }
@@ -78,11 +81,12 @@ export class Leaving {
     const receivers = () => this.receivers(options)
     const unfit = this.candidates(options).map((name) => `${name} ${this.whyUnfit(name)}`).join(", ")
     const noReceiver = receivers().length > 0 ? undefined : unfit || "no other member stays"
-    return Array.from(this.handOvers, ([kind, handOver]) => {
+    const own = Array.from(this.handOvers, ([kind, handOver]) => {
       const count = handOver.held()
       const isFree = count === 0 || handOver.isOptional === true
       return { kind, count, reason: isFree ? undefined : noReceiver ?? handOver.obstacle?.(receivers) }
     })
+    return [...own, ...strandedReplicas(this.node)]
   }
 
   /** Lists the kinds that have not moved, each with a reason. */
@@ -128,6 +132,7 @@ export class Leaving {
     this.leftovers = this.plan(options).filter(({ reason }) => reason !== undefined)
     if (this.leftovers.length === 0 || options.force === true || options.mayLeave !== undefined) {
       cluster.post(() => introductions.change({ isLeaving: true }))
+      if (options.force !== true) yield* untilReplaced(this.node)
       yield* reconciler.backup.publishNow
       yield* this.moveAuditLog(this.receivers(options))
       for (let round = 1;; round++) {
@@ -136,7 +141,7 @@ export class Leaving {
         for (const hooks of this.extensions.hooks.toReversed()) {
           yield* hooks.afterHandOvers?.(() => this.receivers(options)) ?? Effect.void
         }
-        const isStuck = (kind: StateKind) => round === maxRounds || stuck.has(kind)
+        const isStuck = (kind: Kind) => round === maxRounds || stuck.has(kind)
         if (yield* inClusterTurn(this.node.takeover, () => this.conclude(options, isStuck))) break
       }
     }
@@ -148,7 +153,7 @@ export class Leaving {
 
   /** Runs one round. Returns the kinds that have made no progress. */
   private readonly moveAll = Effect.fnUntraced(function* (this: Leaving, options: LeaveOptions) {
-    const stuck = new Set<StateKind>()
+    const stuck = new Set<Kind>()
     this.failures.clear()
     for (const [kind, handOver] of this.handOvers) {
       if (kind === "sessions") yield* this.disconnectClients
@@ -169,7 +174,7 @@ export class Leaving {
   })
 
   /** Leaves the cluster if that is allowed. Returns false if another round may help. */
-  private conclude(options: LeaveOptions, isStuck: (kind: StateKind) => boolean): boolean {
+  private conclude(options: LeaveOptions, isStuck: (kind: Kind) => boolean): boolean {
     const { node: { links, membership, routes }, services: { log } } = this
     this.leftovers = this.held(options)
     if (!this.leftovers.every(({ kind }) => isStuck(kind))) return false
