@@ -1620,7 +1620,7 @@ export interface BrokerSettings {
     /** What happens while this node can reach no more than half of the nodes: "serve" (it continues, and synchronises later) or "refuse" (it accepts no new clients, and no changes of stored settings, users or access rules). The workers of a node count as one. */
     readonly minority?: "serve" | "refuse" | undefined
     /** Keeps a synchronous replica of each SQLite store on another node, so that the loss of a machine costs no acknowledged message and no session. With false, the replica of this node is deleted, and it holds none. */
-    readonly replicas?: boolean | undefined
+    readonly replicate_store?: boolean | undefined
     /** How long a dead member is remembered, with the messages that wait for it. "1m" to "3650d". The workers of a node never forget each other. */
     readonly forget_after?: string | 0 | undefined
     /** Who decides which node has a session. With "auto", PostgreSQL decides as soon as all nodes have their stores in one database, and otherwise the nodes agree by gossip (docs/reference/cluster.md). "gossip" keeps a node out of the shared tables. "database" adds it to them, even if it has no peers or does not know their members. */

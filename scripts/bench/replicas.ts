@@ -86,7 +86,7 @@ const cpuRow = async (title: string, isStored: boolean): Promise<string> => {
   for (let round = 0; round < Number(RUNS); round++) {
     rounds.push([
       await cpuOfMessage(builtExecutable(), isStored),
-      await cpuOfMessage(builtExecutable(), isStored, ["replicas = false"]),
+      await cpuOfMessage(builtExecutable(), isStored, ["replicate_store = false"]),
       await cpuOfMessage([lastRelease()], isStored)
     ])
   }

@@ -33,8 +33,8 @@ export const startStoreReplicas = Effect.fnUntraced(function* (
     savesMemory: isMemorySmall(),
     log: yield* logSink
   })
-  let isEnabled = settings.cluster.replicas
-  live.onChange((next) => void (isEnabled = next.cluster.replicas))
+  let isEnabled = settings.cluster.replicatesStore
+  live.onChange((next) => void (isEnabled = next.cluster.replicatesStore))
   const hostOf = (name: string) => nodeAddressOf(table.get(name)?.address ?? "")?.host
   const replicas = new StoreReplicas({
     bus: links,

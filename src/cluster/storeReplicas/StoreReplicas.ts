@@ -16,7 +16,7 @@ export interface StoreReplicasOptions
   readonly replication: ReplicationLog | undefined
   /** `StoredMember.since` of the own store. */
   readonly since: number
-  /** `cluster.replicas`. */
+  /** `cluster.replicate_store`. */
   readonly isEnabled: () => boolean
   /** The reason if this member holds no further replicas. */
   readonly refusal: () => string | undefined
@@ -185,7 +185,7 @@ export class StoreReplicas implements BusPart, MembersListener {
   }
 
   private get refusal(): string | undefined {
-    if (!this.options.isEnabled()) return "cluster.replicas is false there"
+    if (!this.options.isEnabled()) return "cluster.replicate_store is false there"
     return this.options.refusal() ?? this.holder.refusal
   }
 
@@ -229,7 +229,7 @@ export class StoreReplicas implements BusPart, MembersListener {
       if (wantsRelease) this.owner?.drop(peer, "it has asked for that")
     }
     if (this.isWanted) this.owner?.plan()
-    else this.owner?.dropAll("cluster.replicas is false at its owner")
+    else this.owner?.dropAll("cluster.replicate_store is false at its owner")
     this.updateStatus()
     if (this.reportedRefusal !== this.refusal) this.report()
     const { options: { bus: { self }, replication }, status: { holder, state, successor } } = this

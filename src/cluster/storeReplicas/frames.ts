@@ -14,7 +14,7 @@ const history: Layout.Layout<History> = Layout.struct({
 
 /**
  * "absent": its holder does not take commits. "none": no member can hold it. "off": the store needs no replica, or
- * `cluster.replicas` is false.
+ * `cluster.replicate_store` is false.
  */
 const replicaStates = ["current", "catching_up", "copying", "absent", "none", "off"] as const
 export type ReplicaState = (typeof replicaStates)[number]
@@ -61,7 +61,7 @@ export const Report = Layout.struct({
   held: Layout.list(Held, Layout.uint16),
   /** Why it takes no replicas, for the operator. "" if it takes them. */
   refusal: Layout.text,
-  /** The owners should release their replicas, because its disk is full or `cluster.replicas` is false. */
+  /** The owners should release their replicas, because its disk is full or `cluster.replicate_store` is false. */
   wantsRelease: Layout.flag
 })
 export type Report = Layout.Type<typeof Report>

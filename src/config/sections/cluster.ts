@@ -96,7 +96,7 @@ export const cluster = section({
       What happens while this node can reach no more than half of the nodes: "serve" (it continues, and synchronises
       later) or "refuse" (it accepts no new clients, and no changes of stored settings, users or access rules). The
       workers of a node count as one.`,
-    replicas: setting("replicas", "Replicate the store", trueOrFalse, true, "live", "uniform")`
+    replicatesStore: setting("replicate_store", "Replicate the store", trueOrFalse, true, "live", "uniform")`
       Keeps a synchronous replica of each SQLite store on another node, so that the loss of a machine costs no
       acknowledged message and no session. With false, the replica of this node is deleted, and it holds none.`,
     forgetAfterMillis: setting(

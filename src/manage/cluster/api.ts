@@ -40,7 +40,7 @@ export const ClusterMember = Schema.Struct({
   stand_in_on: Schema.optionalKey(Schema.String),
   /**
    * The replica of the member's store. Only "current" means that the store has two copies. "absent": the holder takes no
-   * commits. "none": no member takes the replica. "off": the store needs none, or `cluster.replicas` is false. The
+   * commits. "none": no member takes the replica. "off": the store needs none, or `cluster.replicate_store` is false. The
    * replica of a member without a link can also be "behind", or "unproven" if no running member knows.
    */
   replica: Schema.optionalKey(Schema.Struct({

@@ -1,4 +1,4 @@
-// What an operator sees of the replicas, with real nodes. test/cluster/adoption has their recovery.
+// What an operator sees of the replicas, with real nodes.
 import { afterEach, assert, beforeEach, it } from "@effect/vitest"
 import { existsSync, readdirSync } from "node:fs"
 import { join } from "node:path"
@@ -71,7 +71,7 @@ it("a node leaves when the replica that it holds has a successor, and its own re
   const b = await farm.start("b@test", "--cluster", c.address)
   await shows(b, "b current c, c current b")
   const a = await farm.start("a@test", "--cluster", b.address, "--cluster", c.address)
-  await eventually("a has a replica", async () => /^a current/.test(await replicasAt(c)))
+  await eventually("a has a replica", async () => (await replicasAt(c)).startsWith("a current"))
   assert.strictEqual((await b.ctlInProcess("cluster", "leave")).code, 0)
   assert.match(await replicasAt(c), /^a current c, (b .*, )?c current a$/)
   await eventually(
@@ -83,7 +83,14 @@ it("a node leaves when the replica that it holds has a successor, and its own re
 
 it("each worker has a replica on another machine, and none is left behind when the node has one process again", async () => {
   const b = await farm.start("b@test")
-  const flags = ["--cluster", b.address, "--cluster-listen", `127.0.0.1:${await freePort(2)}`]
+  const flags = [
+    "--port",
+    `${await freePort()}`,
+    "--cluster",
+    b.address,
+    "--cluster-listen",
+    `127.0.0.1:${await freePort(2)}`
+  ]
   const a = await farm.start("a@test", ...flags, "--workers", "2")
   await shows(b, "a-1 current b, a-2 current b, b current a")
   a.process.signal("SIGTERM")
