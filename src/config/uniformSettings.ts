@@ -32,6 +32,10 @@ export const uniformSettings = (settings: Settings): ReadonlyMap<string, string>
   return new Map([values, names].flatMap((list) => list.sort(([a], [b]) => ascending(a, b))))
 }
 
+/** False only if the uniform settings of a node show that it stores nothing. */
+export const hasStore = (uniform: ReadonlyMap<string, string>): boolean =>
+  uniform.get("store.engine") !== "memory" && uniform.get("store.durability") !== "memory"
+
 /** True if the uniform settings of a node show that it has no such table, as `[bridges.cloud]`. */
 export const lacksTable = (uniform: ReadonlyMap<string, string> | undefined, table: string, name: string): boolean => {
   const digests = new URLSearchParams(uniform?.get(table + eachTable) ?? "*")

@@ -167,8 +167,9 @@ describe("Membership", () => {
     assert.deepStrictEqual(eventsOf(swarm, c).slice(-1), [`${b} left`])
   })
 
-  it("all nodes forget a dead member after the same time, also those that learn of it late", () => {
+  it("all nodes forget a dead member without a store after the same time", () => {
     const swarm = joined(3, { forgetAfterMillis: 60_000 })
+    for (const { membership } of swarm.members.values()) membership.setHasStore(b, false)
     swarm.kill(b)
     swarm.advance(70_000)
     assert.isTrue(swarm.agree(b, undefined))
@@ -176,6 +177,19 @@ describe("Membership", () => {
     assert.isFalse(swarm.members.get(a)?.wanted.has(b))
     swarm.advance(60_000)
     assert.isTrue(swarm.agree(b, undefined))
+  })
+
+  it("a member that has left gives its place to a new one, and a dead one does not", () => {
+    const swarm = joined(3, { maxMembers: 3, forgetAfterMillis: 60_000 })
+    const { membership } = swarm.members.get(a)
+    swarm.kill(b)
+    swarm.advance(70_000)
+    assert.isFalse(membership.admits(nameOf(3)))
+    membership.remove(b)
+    swarm.advance(2_000)
+    swarm.start(nameOf(3)).want(a)
+    assert.isDefined(swarm.until(() => swarm.agree(nameOf(3), "alive"), 10_000))
+    assert.strictEqual(membership.table.members.size, 3)
   })
 
   it("two halves of a split cluster join again, ten times in a row", () => {
@@ -231,7 +245,7 @@ describe("MemberTable", () => {
       return () => (state = Math.imul(state, 1_103_515_245) + 12_345 >>> 0) / 2 ** 32
     })()
     for (let round = 0; round < 200; round++) {
-      const table = new MemberTable(10, 1e9)
+      const table = new MemberTable(10)
       for (const one of news.map((one) => [random(), one] as const).sort(([x], [y]) => x - y)) table.apply(one[1], 5)
       assert.deepInclude(table.get("x"), { epoch: 2, incarnation: 2, status: "left" })
       assert.strictEqual(table.digest, 0)
@@ -240,7 +254,7 @@ describe("MemberTable", () => {
   })
 
   it("a member that responds between two suspicions gets the whole time again", () => {
-    const table = new MemberTable(10, 1e9)
+    const table = new MemberTable(10)
     table.apply(entry(1, 0, "suspect"), 1_000)
     table.apply(entry(1, 0, "suspect"), 4_000)
     assert.strictEqual(table.get("x")?.since, 1_000)
@@ -249,7 +263,7 @@ describe("MemberTable", () => {
   })
 
   it("a member that restarts gets its new address, although its link is up before the address is known", () => {
-    const table = new MemberTable(10, 1e9)
+    const table = new MemberTable(10)
     table.apply(entry(1, 0, "dead"), 1)
     table.apply({ ...entry(2, 0, "alive"), address: "" }, 2)
     table.apply({ ...entry(2, 0, "alive"), address: "h:2" }, 3)
@@ -257,7 +271,7 @@ describe("MemberTable", () => {
   })
 
   it("the digest depends only on the members that are present", () => {
-    const [one, other] = [new MemberTable(10, 1e9), new MemberTable(10, 1e9)]
+    const [one, other] = [new MemberTable(10), new MemberTable(10)]
     one.apply(entry(1, 0, "alive"), 1)
     one.apply(entry(1, 0, "dead"), 1)
     one.apply(entry(2, 0, "alive"), 1)

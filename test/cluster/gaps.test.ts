@@ -65,7 +65,6 @@ class Node implements LocalRouter {
       members: { status: (other) => names.includes(other) ? "alive" : undefined, present: names },
       strategy: "random",
       post: (task) => this.tasks.push(task),
-      forgetAfterMillis: 86_400_000,
       onDefect: (_, defect) => {
         throw defect
       }

@@ -4,6 +4,7 @@ import { Effect } from "effect"
 import type { Settings } from "../../src/config/Settings.ts"
 import type { Removal } from "../../src/manage/cluster/api.ts"
 import { removeMembers } from "../../src/manage/cluster/handlers.ts"
+import { adminCall } from "../support/adminCall.ts"
 import { BrokerCluster, type ClusteredBroker, until } from "./BrokerCluster.ts"
 import { killAndWait, subscribe } from "./deadMembers.ts"
 import { numbered, publishAll, takeUntil } from "./streamsOfMessages.ts"
@@ -56,15 +57,18 @@ describe("the removal of a dead member", () => {
     })
   })
 
-  it("logs the same numbers after forget_after", async () => {
-    const [a, c] = await start({}, "a", "c")
+  it("works on a node that has restarted since, whose lists name the member as missing", async () => {
+    const [, c] = await start({}, "a", "c")
     await subscribe(c, "device", "t")
     await killAndWait(cluster, "c")
+    await cluster.kill("a")
+    const [a] = await cluster.start("a")
     await publish(a, "t", "1", "2")
-    const { bytes } = await remove(a, "c", { dry_run: true })
-    a.broker.clusteredNode.membership.table.get("c").since -= a.broker.services.settings.cluster.forgetAfterMillis
-    await until("c is forgotten", () => dropLine(a) !== undefined)
-    assert.deepStrictEqual(dropLine(a), { node: "c", messages: 2, kept: 2, bytes, delivered: 0 })
+    const missing = async () =>
+      (await adminCall(a, "GET", "/api/v1/clients")).body.missing?.map(({ node }) => node) ?? []
+    assert.deepStrictEqual(await missing(), ["c"])
+    assert.deepInclude(await remove(a, "c", {}), { members: ["c"], messages: 2, missing: [] })
+    assert.deepStrictEqual(await missing(), [])
   })
 
   it("delivers to the sessions that match now only what they have not had", async () => {

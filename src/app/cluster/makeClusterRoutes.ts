@@ -65,8 +65,6 @@ export const makeClusterRoutes = (
     topicCache: settings.router.topicCache,
     slowdown: slowdownOf(settings),
     post: (task) => void cluster.post(task),
-    forgetAfterMillis: settings.cluster.forgetAfterMillis,
-    workers: membership.machines.workers,
     journal,
     topics,
     now: () => scheduler.now,
@@ -221,8 +219,7 @@ const durableMembers = requestKind<void, ReadonlyArray<readonly [string, Readonl
 /** Like `expectMembers`, for gossip. The node asks each new peer, because its own store may be empty or outdated. */
 export const expectMembersOfPeers = ({ cluster, membership, requests, routes: { members, routes } }: PreparedNode) => {
   requests.serveAtOnce(durableMembers, (_, respond) => {
-    // A name that only the store has may belong to a member that is long gone.
-    const names = [...membership.table.members.keys()].filter((name) => routes.hasDurable(name))
+    const names = membership.all.map(({ name }) => name).filter((name) => routes.hasDurable(name))
     respond(names.map((name) => [name, routes.table.groupsOf(routes.numberOf(name))]))
   })
   const ask = (peer: string) =>
@@ -230,6 +227,7 @@ export const expectMembersOfPeers = ({ cluster, membership, requests, routes: { 
     requests.send(durableMembers, peer, undefined, (result) => {
       for (const [name, groups] of "response" in result ? result.response : []) {
         if (name === membership.self || routes.knows(name) || membership.table.get(name)?.status === "left") continue
+        membership.rememberName(name)
         members.expect(name)
         members.remember(name, true)
         routes.expectGroups(name, groups)

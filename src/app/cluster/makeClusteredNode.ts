@@ -22,6 +22,7 @@ import { adoptionKind } from "../../manage/cluster/Adoption.ts"
 import {
   type ClusteredNode,
   type PreparedNode,
+  RecoveryDetails,
   RecoveryHost,
   type RestoredNode
 } from "../../manage/cluster/ClusteredNode.ts"
@@ -41,6 +42,7 @@ import { replicaHandOvers } from "./handOver/replicaHandOvers.ts"
 import { expectMembers, expectMembersOfPeers, outboxState } from "./makeClusterRoutes.ts"
 import { serveWorkers } from "./meetWorkers.ts"
 import { prepareStop } from "./prepareStop.ts"
+import { rememberMembers } from "./rememberMembers.ts"
 import { shareStreams } from "./shareStreams.ts"
 import { makeReplicas, type ReplicatedParts, startReplication } from "./startReplication.ts"
 import { startStoreReplicas } from "./startStoreReplicas.ts"
@@ -78,11 +80,8 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
   const handOvers = { ...records, delayed, ...queueHandOvers(node, core, started), retained, streams }
   const leaving = new Leaving(node, { services, extensions, handOvers, started })
   if (lease !== undefined) expectMembers(prepared, Array.from(lease.watch.members, ({ name }) => name), services.log)
-  else {
-    // The record that names a worker with durable sessions may not have reached the disk before a crash.
-    for (const name of membership.machines.workers) routes.members.expect(name)
-    expectMembersOfPeers(prepared)
-  }
+  // The record that names a worker with durable sessions may not have reached the disk before a crash.
+  else for (const name of membership.machines.workers) routes.members.expect(name)
   serveWorkers(node)
   const routeBarrier = new RouteBarrier({
     bus: links,
@@ -95,6 +94,9 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
   routes.barrier.set(routeBarrier)
   const outboxes = outboxState(store, prepared)
   yield* outboxes.restore
+  if ((yield* RecoveryDetails) === undefined) yield* rememberMembers(prepared, services, store)
+  // On a new link, this question follows the one for the absent members.
+  if (lease === undefined) expectMembersOfPeers(prepared)
   if (routes.members.expectsPeers) prepared.merge.begin(services.publish.hooks)
   core.live.beforeChange(({ isReload, next, refuse }) =>
     isReload

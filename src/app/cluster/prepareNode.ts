@@ -231,7 +231,8 @@ const makeMembership = (
     now: scheduler.refresh(),
     tickMillis: tickMillisAt(slowdownOf(settings)),
     random: Math.random,
-    isRemembered: (name) => routes().others().has(name) || core().services.cluster.reconciler?.awaits(name) === true,
+    isAwaited: (name) => routes().others().has(name) || core().services.cluster.reconciler?.awaits(name) === true,
+    keepsMessagesFor: (name) => routes().forwarder.pendingFor(name).messages > 0,
     onAddress: (name, text) => {
       const address = text === undefined ? undefined : nodeAddressOf(text)
       links.dialer.member(name, address, scheduler.now)
@@ -259,7 +260,7 @@ const makeMembership = (
   })
 
 const forgottenText =
-  "The cluster has forgotten this member after cluster.forget_after. It has not handed its sessions over."
+  "The cluster has forgotten this member after cluster.forget_after. It had no store, so its sessions have ended."
 
 const logMemberChanges = ({ log, settings }: NodeNeeds, membership: Membership, lifecycle: Lifecycle): void =>
   membership.listen({
@@ -267,8 +268,8 @@ const logMemberChanges = ({ log, settings }: NodeNeeds, membership: Membership, 
       if (status === "forgotten") log.alerts.report(memberDataLost, node, forgottenText)
       // The workers of a node stop together, which is no reason for a warning.
       if (status === "dead" && !lifecycle.isStopping) {
-        const isWorker = membership.machines.workers.has(node)
-        const forget_after = isWorker ? "never" : formatDuration(settings.cluster.forgetAfterMillis)
+        const stays = membership.machines.workers.has(node) || membership.recordOf(node)?.hasStore === true
+        const forget_after = stays ? "never" : formatDuration(settings.cluster.forgetAfterMillis)
         log.warning("cluster: member is dead", { node, forget_after }, memberDown)
       } else log.info(`cluster: member ${status === "left" ? "has left" : `is ${status}`}`, { node })
     }

@@ -52,25 +52,32 @@ export interface Change {
   readonly isNewEpoch: boolean
 }
 
-const isLater = (news: MemberEntry, known: Member): boolean =>
+type Version = Pick<Member, "epoch" | "incarnation" | "status">
+
+export const isLater = (news: Version, known: Version): boolean =>
   news.epoch !== known.epoch
     ? news.epoch > known.epoch
     : news.incarnation !== known.incarnation
     ? news.incarnation > known.incarnation
     : rankOf(news.status) > rankOf(known.status)
 
+export const memberOf = (
+  { address, ageSeconds, epoch, incarnation, name, status }: MemberEntry,
+  now: number
+): Member => {
+  return { name, epoch, incarnation, status, address, since: now - (isPresent({ status }) ? 0 : ageSeconds * 1000) }
+}
+
 export class MemberTable {
   readonly members = new Map<string, Member>()
-  private readonly forgetAfterMillis: number
   private readonly maxMembers: number
   private sorted: ReadonlyArray<string> | undefined
   private sum = 0
   /** Number of members that are alive or suspect. */
   presentCount = 0
 
-  constructor(maxMembers: number, forgetAfterMillis: number) {
+  constructor(maxMembers: number) {
     this.maxMembers = maxMembers
-    this.forgetAfterMillis = forgetAfterMillis
   }
 
   get(name: string): Member | undefined {
@@ -89,11 +96,9 @@ export class MemberTable {
     const known = this.members.get(news.name)
     const isGone = !isPresent(news)
     if (known === undefined) {
-      if (isGone && news.ageSeconds * 1000 >= this.forgetAfterMillis) return undefined
       if (this.isFull) return "full"
-      const { address, epoch, incarnation, name, status } = news
-      const member = { name, epoch, incarnation, status, address, since: now - (isGone ? news.ageSeconds * 1000 : 0) }
-      this.members.set(name, member)
+      const member = memberOf(news, now)
+      this.members.set(member.name, member)
       this.changed(undefined, member)
       return { member, before: undefined, isNewEpoch: true }
     }

@@ -2,7 +2,7 @@
 // first directly and then through others. A node that does not respond is suspected. If it does not object in time, it
 // counts as dead. Plain code over the bus, in the cluster's turn.
 // Invariant: only a member itself raises its incarnation. So all nodes agree on the order of entries about a member
-// (MemberTable.ts).
+// (MemberTable.ts). A member with a store stays until it leaves or is removed, however long it is dead.
 import { Signal } from "../../base/std/hooks.ts"
 import {
   type Bus,
@@ -18,6 +18,7 @@ import { BodyReader, BodyWriter } from "../frameBody.ts"
 import { Machines } from "./Machines.ts"
 import {
   type Change,
+  isLater,
   isPresent,
   type Member,
   type MemberEntry,
@@ -26,6 +27,13 @@ import {
   writeEntry
 } from "./MemberTable.ts"
 import { Probes } from "./Probes.ts"
+import { RememberedMembers } from "./RememberedMembers.ts"
+
+/** All that a node keeps of a member across a restart. */
+export interface MemberRecord extends MemberEntry {
+  readonly hasStopped: boolean
+  readonly hasStore: boolean
+}
 
 export interface MembershipOptions {
   readonly bus: Bus
@@ -43,8 +51,10 @@ export interface MembershipOptions {
   readonly maxMembers: number
   /** Returns a number from 0 to 1. */
   readonly random: () => number
-  /** True for a member from before the start of this node. It is not in the table until somebody reports it. */
-  readonly isRemembered?: (name: string) => boolean
+  /** True for a name that only another part of this node knows, and waits for. */
+  readonly isAwaited?: (name: string) => boolean
+  /** True while this node keeps messages for the member. No time limit may end such a member. */
+  readonly keepsMessagesFor?: (name: string) => boolean
   /** Reports the address of a member. Undefined if the node is no longer a member. */
   readonly onAddress?: (name: string, address: string | undefined) => void
   readonly onMajority?: (seen: boolean) => void
@@ -90,7 +100,12 @@ export class Membership implements BusPart, Members {
   readonly machines: Machines
   /** This node removes a dead member. To the other nodes it looks like a leave. */
   readonly onRemove = new Signal<[name: string]>()
+  /** The result of `recordOf` may have changed. */
+  readonly onRecord = new Signal<[name: string]>()
   private readonly options: MembershipOptions
+  private readonly remembered = new RememberedMembers()
+  /** The members that have said that they store nothing. */
+  private readonly storeless = new Set<string>()
   private readonly bus: Bus
   private readonly listeners: Array<MembersListener> = []
   private readonly gossip = new GossipQueue()
@@ -99,7 +114,7 @@ export class Membership implements BusPart, Members {
   /** Members whose hosts have refused a connection since their last sign of life. */
   private readonly refusing = new Set<string>()
   /** The last life of each member that has said goodbye. */
-  private readonly goodbyes = new WeakMap<Member, number>()
+  private readonly goodbyes = new Map<string, number>()
   private readonly own: Member
   private readonly writer = new BodyWriter(4096)
   private ring: Array<string> = []
@@ -124,7 +139,7 @@ export class Membership implements BusPart, Members {
     const { epoch, name } = options.bus.self
     this.self = name
     this.machines = new Machines(name, options.workers)
-    this.table = new MemberTable(options.maxMembers, options.forgetAfterMillis)
+    this.table = new MemberTable(options.maxMembers)
     const { address } = options
     this.table.apply({ name, epoch, incarnation: 0, status: "alive", address, ageSeconds: 0 }, options.now)
     this.own = this.table.get(name) ??
@@ -148,6 +163,64 @@ export class Membership implements BusPart, Members {
     return this.table.present
   }
 
+  /**
+   * This node and all other members, for the operator. Unlike the table, it has those that this node only remembers, and
+   * no other node that has left.
+   */
+  get all(): ReadonlyArray<Member> {
+    const known = [...this.table.members.values()].filter((member) => member.status !== "left" || member === this.own)
+    return this.own.status === "left" ? known : [...known, ...this.remembered.all]
+  }
+
+  /** Also finds a member that has left, or that this node only remembers. */
+  member(name: string): Member | undefined {
+    return this.table.get(name) ?? this.remembered.get(name)
+  }
+
+  recordOf(name: string): MemberRecord | undefined {
+    const member = this.member(name)
+    const notes = { hasStopped: this.hasStopped(name), hasStore: !this.storeless.has(name) }
+    return member && { ...this.table.entryOf(member, this.now), ...notes }
+  }
+
+  /** The members that a new peer does not learn by gossip, because the digest has only present ones. */
+  get absentRecords(): ReadonlyArray<MemberRecord> {
+    return this.all.flatMap(({ name }) =>
+      name === this.self || this.present.includes(name) ? [] : this.recordOf(name) ?? []
+    )
+  }
+
+  /** Takes a member from the store or from a peer. Returns true if it is still a member. */
+  remember(record: MemberRecord): boolean {
+    const { epoch, name, status } = record
+    const known = this.member(name)
+    if (name === this.self || (known === undefined && !this.admits(name))) return false
+    if (known === undefined || isLater(record, known)) {
+      this.storeless.delete(name)
+      if (known?.status === "left") this.table.remove(name)
+      if (status === "left") this.table.apply(record, this.now)
+      else if (this.table.get(name) === undefined) this.remembered.add(record, this.now)
+      else if (status === "dead") this.learn(this.doubted(record))
+    }
+    if (this.member(name)?.epoch === epoch) {
+      if (record.hasStopped) this.goodbyes.set(name, epoch)
+      if (!record.hasStore) this.storeless.add(name)
+    }
+    this.onRecord.emit(name)
+    return (this.member(name)?.status ?? "left") !== "left"
+  }
+
+  /** For a member of which nothing else is known. */
+  rememberName(name: string): void {
+    this.remember({ ...namedOnly(name), status: "alive", hasStopped: false, hasStore: true })
+  }
+
+  setHasStore(name: string, hasStore: boolean): void {
+    if (hasStore) this.storeless.delete(name)
+    else this.storeless.add(name)
+    this.onRecord.emit(name)
+  }
+
   /** Tells the others that this node stops and may come back. So they need not wait until it counts as dead. */
   goAway(): void {
     if (!this.isLeaving) this.part("dead", 0)
@@ -155,8 +228,8 @@ export class Membership implements BusPart, Members {
 
   /** True if the member has told this node that it stops, and has not started again. */
   hasStopped(name: string): boolean {
-    const member = this.table.get(name)
-    return member !== undefined && !isPresent(member) && this.goodbyes.get(member) === member.epoch
+    const member = this.member(name)
+    return member !== undefined && !isPresent(member) && this.goodbyes.get(name) === member.epoch
   }
 
   /** Makes this node a member again after `leave`. */
@@ -187,7 +260,15 @@ export class Membership implements BusPart, Members {
 
   /** True if the node is a member or there is room for a new one. */
   admits(name: string): boolean {
-    return this.table.get(name) !== undefined || !this.table.isFull
+    const { members } = this.table
+    return this.member(name) !== undefined || members.size + this.remembered.size < this.options.maxMembers ||
+      this.firstToLeave !== undefined
+  }
+
+  /** The member that has left longest ago gives its place to a new one. */
+  private get firstToLeave(): Member | undefined {
+    const left = [...this.table.members.values()].filter((member) => member.status === "left" && member !== this.own)
+    return left.sort((one, other) => one.since - other.since)[0]
   }
 
   /** Leaves the cluster. The other nodes then no longer count this node or connect to it. */
@@ -207,28 +288,24 @@ export class Membership implements BusPart, Members {
   /** Returns undefined if the member can be removed. */
   whyNotRemovable(name: string): string | undefined {
     const status = this.status(name)
-    if (status === "dead" || (this.table.get(name) === undefined && this.options.isRemembered?.(name))) return undefined
+    const isUnheard = this.table.get(name) === undefined &&
+      (this.remembered.get(name) !== undefined || this.options.isAwaited?.(name) === true)
+    if (status === "dead" || isUnheard) return undefined
     if (status === undefined) return "no such member"
     return `this member is ${status}: only a dead member can be removed; a living one has to leave by itself`
   }
 
   /** Removes a dead member on all nodes. Returns undefined on success, or the reason why not. */
   remove(name: string): string | undefined {
-    const member = this.table.get(name)
     const obstacle = this.whyNotRemovable(name)
     if (obstacle !== undefined) return obstacle
     this.onRemove.emit(name)
-    if (member === undefined) return void this.removeRemembered(name)
-    const { address, epoch, incarnation } = member
-    this.learn({ name, epoch, incarnation: incarnation + 1, status: "left", address, ageSeconds: 0 })
-    return undefined
-  }
-
-  /** Gossip carries only entries with an address, so the peers are told directly. */
-  private removeRemembered(name: string): void {
-    const entry: MemberEntry = { name, epoch: 0, incarnation: 0, status: "left", address: "", ageSeconds: 0 }
+    const { address, epoch, incarnation } = this.member(name) ?? namedOnly(name)
+    const entry: MemberEntry = { name, epoch, incarnation: incarnation + 1, status: "left", address, ageSeconds: 0 }
     this.learn(entry)
-    for (const peer of this.bus.peers.keys()) this.sendState(peer, 0, [entry])
+    // Gossip carries only entries with an address.
+    if (address === "") { for (const peer of this.bus.peers.keys()) this.sendState(peer, 0, [entry]) }
+    return undefined
   }
 
   /**
@@ -283,7 +360,8 @@ export class Membership implements BusPart, Members {
         const entry = readEntry(reader)
         this.learn(entry)
         const member = this.table.get(entry.name)
-        if (member !== undefined) this.goodbyes.set(member, entry.epoch)
+        if (member !== undefined) this.goodbyes.set(member.name, entry.epoch)
+        this.onRecord.emit(entry.name)
         return
       }
       case FrameKind.MemberState: {
@@ -315,7 +393,10 @@ export class Membership implements BusPart, Members {
         }
       }
     )
-    if (late > 0) { for (const member of this.suspects) member.since += late }
+    if (late > 0) {
+      for (const member of this.suspects) member.since += late
+      this.remembered.postpone(late)
+    }
     this.declareDead(now)
     if (!this.majorityIsKnown) this.checkMajority()
     if (now >= this.probeAt) {
@@ -334,6 +415,7 @@ export class Membership implements BusPart, Members {
       this.exchangeAt = now + exchangeMillis
       for (const name of this.randomPeers(1)) this.sendState(name, hasDigest, [])
     }
+    if (this.remembered.size > 0 && !this.isLeaving) this.declareSilent(now)
     if (now >= this.housekeepingAt) this.forgetOld(now)
   }
 
@@ -391,9 +473,15 @@ export class Membership implements BusPart, Members {
 
   private learn(news: MemberEntry): void {
     if (news.name === this.self && !(this.isLeaving && !isPresent(news))) return this.learnOfItself(news)
+    const isNew = this.table.get(news.name) === undefined
+    if (isNew && this.isOutdated(news)) return
+    const displaced = isNew && this.table.isFull && news.status !== "left" ? this.firstToLeave : undefined
+    if (displaced !== undefined) this.forget(displaced.name)
+    if (news.epoch > (this.member(news.name)?.epoch ?? 0)) this.storeless.delete(news.name)
     const before = this.table.get(news.name)?.address ?? ""
     const change = this.table.apply(news, this.now)
     if (change === "full") return this.options.onFull?.(news.name)
+    this.remembered.delete(news.name)
     const member = this.table.get(news.name)
     if (member === undefined || (change === undefined && member.address === before)) return
     this.majorityIsKnown = false
@@ -401,10 +489,17 @@ export class Membership implements BusPart, Members {
       const isCalled = member.status !== "left" && member.address !== ""
       if (isCalled) this.machines.setAddress(member.name, member.address)
       this.options.onAddress?.(member.name, isCalled ? member.address : undefined)
+      this.onRecord.emit(member.name)
     }
     // A new member sends its address in its first frame. It is not announced before that.
     if (member.address !== "") this.gossip.add(this.table.entryOf(member, this.now))
     if (change !== undefined) this.changed(change)
+  }
+
+  /** For a name that is not in the table. Gossip must not bring back a member that the others have forgotten. */
+  private isOutdated(news: MemberEntry): boolean {
+    if (this.remembered.get(news.name) !== undefined) return this.remembered.outdates(news)
+    return !isPresent(news) && news.ageSeconds * 1000 >= this.options.forgetAfterMillis
   }
 
   private changed({ before, isNewEpoch, member }: Change): void {
@@ -484,23 +579,38 @@ export class Membership implements BusPart, Members {
     }
   }
 
-  private forgetOld(now: number): void {
-    this.housekeepingAt = now + housekeepingMillis
-    for (const member of this.table.members.values()) {
-      if (isPresent(member) || member === this.own || now - member.since < this.options.forgetAfterMillis) continue
-      if (member.status === "dead" && this.machines.workers.has(member.name)) continue
-      this.forget(member.name)
+  /** The other workers of this node may still be reading their stores. Their parent reports one that fails. */
+  private declareSilent(now: number): void {
+    for (const member of this.remembered.silent(now)) {
+      if (this.machines.workers.has(member.name)) continue
+      this.learn(this.table.entryOf({ ...member, status: "dead" }, now))
     }
   }
 
-  /** Also takes a member that is not in the table, because this node knows it only from its store. */
-  forget(name: string): void {
+  private forgetOld(now: number): void {
+    this.housekeepingAt = now + housekeepingMillis
+    const { forgetAfterMillis, keepsMessagesFor } = this.options
+    const others = [...this.table.members.values()].filter((member) => member !== this.own)
+    // An absent member has to learn who has left meanwhile.
+    const missesMember = this.remembered.size > 0 || others.some(({ status }) => status === "dead")
+    for (const { name, since, status } of others) {
+      if (isPresent({ status }) || now - since < forgetAfterMillis || keepsMessagesFor?.(name) === true) continue
+      if (status === "left" ? !missesMember : this.storeless.has(name) && !this.machines.workers.has(name)) {
+        this.forget(name)
+      }
+    }
+  }
+
+  private forget(name: string): void {
     const hasLeft = this.table.get(name)?.status === "left"
     this.table.remove(name)
     this.machines.forget(name)
+    this.goodbyes.delete(name)
+    this.storeless.delete(name)
     this.majorityIsKnown = false
     this.gossip.forget(name)
     this.options.onAddress?.(name, undefined)
+    this.onRecord.emit(name)
     if (!hasLeft) this.tellListeners(name, "forgotten")
   }
 
@@ -576,6 +686,8 @@ export class Membership implements BusPart, Members {
     }
   }
 }
+
+const namedOnly = (name: string) => ({ name, epoch: 0, incarnation: 0, address: "", ageSeconds: 0 })
 
 interface News {
   readonly entry: MemberEntry

@@ -4,6 +4,7 @@ import type { Journal } from "../../store/Journal.ts"
 import type { Bus, MemberChange, Members } from "../Bus.ts"
 import type { Forwarder } from "../forward/Forwarder.ts"
 import type { GapFiller } from "../forward/GapFiller.ts"
+import { silentMillis } from "../membership/RememberedMembers.ts"
 import type { HolderLists } from "./AbsentSubscribers.ts"
 import type { RouteExchange } from "./RouteExchange.ts"
 import { groupState } from "./routeRows.ts"
@@ -11,12 +12,8 @@ import { groupState } from "./routeRows.ts"
 export interface KnownMembersOptions {
   readonly bus: Bus
   readonly journal: Pick<Journal, "deleteRecordLazily" | "putRecord">
-  readonly members: Pick<Members, "status" | "present"> & { forget(name: string): void }
+  readonly members: Pick<Members, "status" | "present">
   readonly now: () => number
-  /** How long this node keeps messages for a silent member that it knew before its own start. */
-  readonly forgetAfterMillis: number
-  /** The other workers of this node. Their messages are kept without that time limit. */
-  readonly workers?: ReadonlySet<string>
 }
 
 type Parts = () => { routes: RouteExchange; forwarder: Forwarder; filler: GapFiller; holders: HolderLists }
@@ -28,11 +25,6 @@ type Parts = () => { routes: RouteExchange; forwarder: Forwarder; filler: GapFil
 export const peerKind = "cluster_peer"
 /** The kind of the records that name shared groups with members on other nodes. */
 export const groupKind = "cluster_group"
-/**
- * After its start, this node waits this long for a sign of life from each known member. A silent member then counts as
- * dead.
- */
-const silentMillis = 10_000
 /**
  * On a new link, messages with a position wait for the routes and gaps of all nodes. They wait at most this long, in
  * ms.
@@ -49,7 +41,7 @@ const closedAtLeast = 200
 export class KnownMembers {
   private readonly options: KnownMembersOptions
   private readonly parts: Parts
-  /** Members from before the start that have given no sign of life yet. */
+  /** Members from before the start that have not sent their routes yet. */
   private readonly expected = new Set<string>()
   /** The list of members at a time when all others had a link. So a SUBSCRIBE need not look at each of them. */
   private allLinkedWith: ReadonlyArray<string> | undefined
@@ -109,7 +101,7 @@ export class KnownMembers {
   }
 
   memberChanged(name: string, status: MemberChange): void {
-    if (status === "left") this.expected.delete(name)
+    if (status === "left" || status === "forgotten") this.expected.delete(name)
   }
 
   linkDown(): void {
@@ -137,15 +129,12 @@ export class KnownMembers {
     else journal.deleteRecordLazily(peerKind, name)
   }
 
-  /** Members from before the start that give no sign of life count as dead. Later they are removed. */
+  /** Members that give no sign of life count as dead. A recovery broker has only this to go by. */
   tickExpected(now: number): void {
+    const { members } = this.options
     for (const name of this.expected) {
-      if (this.parts().routes.knows(name) || this.options.members.status(name) !== undefined) {
-        this.expected.delete(name)
-      } else if (now - this.startedAt > this.options.forgetAfterMillis && !this.options.workers?.has(name)) {
-        this.expected.delete(name)
-        this.options.members.forget(name)
-      } else if (now - this.startedAt > silentMillis && !this.silent.has(name)) {
+      if (this.parts().routes.knows(name)) this.expected.delete(name)
+      else if (now - this.startedAt > silentMillis && members.status(name) === undefined && !this.silent.has(name)) {
         this.silent.add(name)
         this.parts().forwarder.memberChanged(name, "dead")
       }

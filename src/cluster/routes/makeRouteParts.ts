@@ -41,10 +41,7 @@ export interface SessionKnowledge extends Pick<AbsentSubscribersOptions, "hasEnd
 }
 
 export interface ClusterRoutesOptions
-  extends
-    Pick<KnownMembersOptions, "members" | "forgetAfterMillis" | "workers">,
-    Pick<ReplacedStoresOptions, "onReplaced">,
-    ForwarderNeeds {
+  extends Pick<KnownMembersOptions, "members">, Pick<ReplacedStoresOptions, "onReplaced">, ForwarderNeeds {
   readonly counts: ForwardCounts & { cluster_gaps_dropped_total: number; forward_filled_total: number }
   readonly sessions: SessionKnowledge
   readonly strategy: SharedStrategy

@@ -22,8 +22,11 @@ export const layer = Layer.effectDiscard(Effect.gen(function* () {
   const sync = own.sync = own.receipts.others = new ReceiptSync(own.receipts, node, cluster)
   const changed = () => sync.membersChanged()
   cluster.cluster.add({ linkUp: changed })
-  cluster.membership.onRemove.listen(changed)
-  cluster.membership.listen({ memberChanged: (_, status) => void (status === "forgotten" && changed()) })
+  cluster.membership.listen({
+    // A member that leaves by itself still has its link, and hands its receipts over.
+    memberChanged: (name, status) =>
+      void ((status === "forgotten" || (status === "left" && !sync.isLinked(name))) && changed())
+  })
   yield* addHooks({
     afterHandOvers: (receivers) =>
       Effect.catch(

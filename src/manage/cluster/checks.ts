@@ -12,6 +12,7 @@ import {
   memberStopped,
   storeAdopted
 } from "../../cluster/alerts.ts"
+import type { Target } from "../../cluster/links/Dialer.ts"
 import { thisNode } from "../../metrics/Alerts.ts"
 import { readOtherNodes, readStoredMember } from "../../store/workers/storedMember.ts"
 import type { AlertCheck } from "../health/AlertCheck.ts"
@@ -23,9 +24,10 @@ const dayMillis = 86_400_000
 
 /** The members to which this node has no link. */
 export const absentMembers = ({ clusteredNode: node }: Parts<"clusteredNode">) =>
-  [...node?.membership.table.members.values() ?? []].filter(({ name, status }) =>
-    name !== node?.membership.self && node?.links.links.has(name) === false && status !== "left"
-  )
+  node?.membership.all.filter(({ name }) => name !== node.membership.self && !node.links.links.has(name)) ?? []
+
+export const whyUnlinked = (target: Target | undefined): string =>
+  target?.lastReason || target?.lostBecause || "this node has not reached it since its start"
 
 /**
  * With database ownership, the other workers of this node that do not run. Only the settings show that such a worker is
@@ -73,28 +75,18 @@ const ofMembers: AlertCheck<Parts<"builtIn" | "clusteredNode" | "services">> = {
         since: node.services.scheduler.clock.fromSystemTime(since)
       }
     }
-    // A node that has started since then knows of a stop only from its peers.
-    const stopped = new Set(awaited.members.flatMap(({ cause, name }) => cause === "stopped" ? [name] : []))
-    for (const name of clusteredNode.state === "left" ? [] : clusteredNode.routes.others()) {
-      if (membership.table.get(name) !== undefined || reported.has(name) || membership.machines.workers.has(name)) {
-        continue
-      }
-      // Nodes that have stopped together need some time to start again.
-      const mayBeStopped = awaited.members.some((one) => one.name === name && ["stopped", "unseen"].includes(one.cause))
-      const message = "This node knows the member from its store, and has not reached it since its start."
-      yield { kind: mayBeStopped ? memberStopped : memberDown, subject: name, message }
-    }
+    // A node that has started since then knows of a stop only from its peers. Nodes that have stopped together need
+    // some time to start again.
+    const stopped = new Set(
+      awaited.members.flatMap(({ cause, name }) => ["stopped", "unseen"].includes(cause) ? [name] : [])
+    )
     for (const { name, since } of absentMembers(node)) {
       if (reported.has(name)) continue
       const target = links.dialer.ofMember(name)
       yield {
         kind: membership.hasStopped(name) || stopped.has(name) ? memberStopped : memberDown,
         subject: name,
-        message: withReplica(
-          clusteredNode,
-          name,
-          `The link is down: ${(target?.lastReason || target?.lostBecause) ?? ""}`
-        ),
+        message: withReplica(clusteredNode, name, `The link is down: ${whyUnlinked(target)}`),
         since: target?.lostAt || since
       }
     }

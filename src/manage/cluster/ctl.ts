@@ -154,7 +154,7 @@ const statusLines = (status: ClusterStatus, workers: ReadonlyArray<ClusterStatus
       : [],
     ...status.members.filter(({ link }) => link === "down").map(({ link_fault, name }) => [
       "no link",
-      `${plain(name)}: ${link_fault === "" ? "not tried yet" : plain(link_fault)}`
+      `${plain(name)}: ${plain(link_fault)}`
     ]),
     ...(status.refused ?? []).map(({ node, reason }) => ["refused", plain(`${node}: ${reason}`)]),
     ...status.unreachable.map(({ address, reason }) => ["unreachable", `${address}: ${plain(reason)}`])

@@ -32,6 +32,7 @@ import {
   type MembersRemoved,
   type Removal
 } from "./api.ts"
+import { whyUnlinked } from "./checks.ts"
 import { type ClusteredNode, describeHeld, type HeldState, isInMinority } from "./ClusteredNode.ts"
 import { localRecords } from "./localRecords.ts"
 import { requireVersion } from "./requireVersion.ts"
@@ -173,9 +174,8 @@ export const clusterStatus = (
     secrets: links.secrets.filter((secret) => secret !== "").length,
     majority: !isInMinority(clusteredNode),
     minority: settings.minority,
-    members: [...table.members.values()]
-      .filter(({ name, status }) => status !== "left" || name === self)
-      .sort((one, other) => ascending(one.name, other.name))
+    members: membership.all
+      .toSorted((one, other) => ascending(one.name, other.name))
       .map((member) => ({
         ...memberOf(member, links, self, routes, toSystemTime),
         ...recoveryOf(member.name),
@@ -236,7 +236,7 @@ const memberOf = (
       ? {
         link: "down",
         link_since: target?.lostAt ? toSystemTime(target.lostAt) : null,
-        link_fault: (target?.lastReason || target?.lostBecause) ?? "",
+        link_fault: whyUnlinked(target),
         program: "",
         protocol: 0
       }

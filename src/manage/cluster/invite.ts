@@ -135,7 +135,7 @@ const strangersOf = (
   { clusteredNode, currentSettings }: Parts<"clusteredNode" | "currentSettings">
 ): ReadonlyArray<string> => {
   const own = [currentSettings.node.name, ...otherWorkers(currentSettings)]
-  const members = [...clusteredNode?.membership.table.members.values() ?? []]
+  const members = clusteredNode?.membership.all ?? []
   return members.filter(({ name, status }) => status !== "left" && !own.includes(name)).map(({ name }) => name)
 }
 

@@ -171,9 +171,9 @@ const messageGauges = (
 ]
 
 const clusterGauge = ({ clusteredNode }: Parts<"clusteredNode">): Family => {
-  const members = [...clusteredNode?.membership.table.members.values() ?? []]
-  const stopped = members.filter(({ status }) => status === "dead").length
-  const running = members.filter(({ status }) => status === "alive" || status === "suspect").length
+  const members = clusteredNode?.membership.all.filter(({ status }) => status !== "left") ?? []
+  const running = clusteredNode?.membership.present.length ?? 0
+  const stopped = members.length - running
   return gauge(
     "cluster_nodes",
     "Members of the cluster as this node sees them. Each worker is a member.",

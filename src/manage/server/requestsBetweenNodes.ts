@@ -22,7 +22,7 @@ export const otherNodes = (
   settings: Pick<Settings, "node">
 ): OtherNodes => {
   const { apiRequests, membership } = clusteredNode
-  const { self, table } = membership
+  const { self } = membership
   // A node serves only some requests of this one at a time. Viewers and tenants must leave room for others.
   const ofViewers = new Map<string, Tally<string>>()
   const ask: OtherNodes["ask"] = async (node, request, limitMillis = nodeMarginMillis) => {
@@ -47,9 +47,8 @@ export const otherNodes = (
     members: () =>
       clusteredNode.lifecycle.state === "left"
         ? []
-        : [...table.members.values()].flatMap(({ name, status }) => name === self || status === "left" ? [] : [name])
-          .sort(),
-    isDead: (node) => membership.status(node) === "dead"
+        : membership.all.flatMap(({ name }) => name === self ? [] : [name]).sort(),
+    isDead: (node) => membership.member(node)?.status === "dead"
   }
 }
 

@@ -17,6 +17,8 @@ export const peerStoreKind = "cluster_peer_store"
  * then the host of a worker (cluster/membership/Machines.ts).
  */
 export const memberKind = "cluster_member"
+/** The records of app/cluster/rememberMembers.ts. The key is the name of a member, or of a node that has left. */
+export const memberEntryKind = "cluster_member_entry"
 
 const StoredMember = Schema.Struct({
   name: Schema.String,

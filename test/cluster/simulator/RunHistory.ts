@@ -30,9 +30,6 @@ interface MoveNote {
   readonly at: number
 }
 
-/** The least value of `cluster.forget_after`. */
-const forgetMillis = 60_000
-
 export class RunHistory {
   /** Lines that a broker has logged as errors. */
   readonly errors: Array<string> = []
@@ -145,7 +142,7 @@ export class RunHistory {
 
   /** True if the node had been without its link to another one for this long, at some moment of this time. */
   hadMissed(node: string, millis: number, from: number, until: number): boolean {
-    return [...this.outages, ...this.forgotten].some((outage) =>
+    return this.outages.some((outage) =>
       outage.cause === "link" && outage.one === node && outage.until >= from &&
       outage.from + millis <= Math.min(until, outage.until)
     )
@@ -155,22 +152,6 @@ export class RunHistory {
   missedFrom(node: string, millis: number, at: number, until: number): boolean {
     return this.between(node, "*", at, at).some((outage) =>
       outage.cause === "link" && outage.one === node && outage.from + millis <= Math.min(until, outage.until)
-    )
-  }
-
-  /** The broken links that have lasted until their node has forgotten the other one, and has raised the alert. */
-  get forgotten(): ReadonlyArray<Outage> {
-    // A frozen node notices a broken link only when it thaws.
-    const withFreeze = (link: Outage): Outage => {
-      const freeze = this.outages.find(({ cause, one, until }) =>
-        cause === "freeze" && one === link.one && Math.abs(until - link.from) < 1_000
-      )
-      return { ...link, from: freeze?.from ?? link.from }
-    }
-    return this.givenUp.flatMap(({ at, member, node }) =>
-      this.outages.filter(({ cause, one, other }) => cause === "link" && one === node && other === member)
-        .map(withFreeze)
-        .filter(({ from, until }) => from + forgetMillis <= at && at <= until)
     )
   }
 

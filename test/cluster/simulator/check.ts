@@ -101,32 +101,6 @@ const wasOnLostDisk = ({ history }: Run, client: Client, visit: Visit): boolean 
   )
 }
 
-/** A link that carries nothing breaks within this time, in ms. */
-const silenceMillis = 12_000
-
-/** The times in which the node had no link to a member that it has forgotten, as far as they touch this time. */
-const forgottenBy = ({ history }: Run, node: string, from: number, until: number) =>
-  history.forgotten.filter((link) =>
-    link.one === node && link.from - silenceMillis <= until && link.until + catchUpMillis >= from
-  )
-
-/** True if the client had asked this node for its session, from its last connection before `from` up to `until`. */
-const wasOn = ({ visits }: Client, node: string, from: number, until: number): boolean =>
-  visits.slice(Math.max(0, visits.findLastIndex(({ acceptedAt }) => acceptedAt < from)))
-    .some((visit) => visit.node === node && visit.askedAt <= until)
-
-/**
- * True if a node has given the message up, together with a member that had a receiver or the publisher. Any node can
- * have the message of a shared group.
- */
-const wasForgotten = (run: Run, receivers: ReadonlyArray<Client>, { acknowledgedAt, at, visits }: Sent): boolean =>
-  run.machines.flatMap(({ name }) => forgottenBy(run, name, at, acknowledgedAt)).some(({ from, one, other, until }) => {
-    const hadReceiver = (node: string) => receivers.some((client) => wasOn(client, node, from - silenceMillis, until))
-    const hadPublisher = (node: string) => visits.some((visit) => visit.node === node)
-    return ((receivers.length > 1 || hadPublisher(one)) && hadReceiver(other)) ||
-      (hadPublisher(other) && hadReceiver(one))
-  })
-
 /** A node empties its outbox when the member returns with another store. True if the client had not subscribed by then. */
 const cameTooLate = ({ history }: Run, client: Client, sent: Sent): boolean =>
   history.lostDisks.some((disk) => {
@@ -223,10 +197,7 @@ const checkAlert = (run: Run, client: Client): ReadonlyArray<Finding> => {
   // The alert about a member that has returned empty stands for all its sessions.
   if (ownDisks.some((disk) => givenUp.some(({ at, member }) => member === disk.node && at > disk.at))) return []
   const hasLost = client.visits.every(({ terms }) => terms.isDurable && !terms.cleanStart) &&
-    accepted(client).slice(1).some(({ acceptedAt, node, sessionPresent }) =>
-      // The alert about a forgotten member stands for all its sessions.
-      !sessionPresent && forgottenBy(run, node, acceptedAt, acceptedAt).length === 0
-    )
+    accepted(client).slice(1).some(({ sessionPresent }) => !sessionPresent)
   return hasLost ? [{ kind: "alert", text: `${client.id} has lost its session without an alert` }] : []
 }
 
@@ -295,8 +266,7 @@ export const checkMessages = (run: Run, client: Client, flows: ReadonlyArray<Flo
       if (limit !== "new session") continue
       if (sent.acknowledgedAt >= from && (sent.routedAt ?? sent.at) <= subscribedAgainAt(client, visit)) return limit
     }
-    if (cameTooLate(run, client, sent)) return "new session"
-    return wasForgotten(run, [client], sent) ? "forgotten member" : undefined
+    return cameTooLate(run, client, sent) ? "new session" : undefined
   }
 
   /** `earlier` has arrived after `later`, with this delivery. */
@@ -386,8 +356,6 @@ export const checkGroup = (run: Run, members: ReadonlyArray<Client>, publisher: 
       ? "older session"
       : members.every((member) => cameTooLate(run, member, sent))
       ? "new session"
-      : wasForgotten(run, members, sent)
-      ? "forgotten member"
       : undefined
     return [{ kind: "lost", text: `the shared group lacks ${payload}`, excuse }]
   })
@@ -426,15 +394,9 @@ const checkEnd = (run: Run, client: Client): ReadonlyArray<Finding> => {
   const isOlder = isEmpty || breaksOf(run, client).some(({ from }) => from > end.askedAt)
   const text = `${client.id} got ${delivery?.payload ?? "session present 1"} after the end of its session`
   if (isUnstored(run, client, end)) return [{ kind: "revived", text, excuse: "unstored end" }]
-  // The tombstone lasts as long as the memory of the member.
-  const isForgotten = forgottenBy(run, end.node, end.askedAt, end.acceptedAt).length > 0
-  const excuse = isOlder ? "older session" : isForgotten ? "forgotten member" : clockExcuse(run, end)
+  const excuse = isOlder ? "older session" : clockExcuse(run, end)
   return [{ kind: "revived", text, excuse }]
 }
-
-/** A node remembers a connection, and a will that it has published, only as long as it remembers an absent member. */
-const hasForgottenWill = ({ history }: Run, { acceptedAt, endedAt, node }: Visit): boolean =>
-  history.forgotten.some(({ from, one, until }) => one === node && acceptedAt < until && endedAt > from)
 
 const checkStatus = (run: Run, device: Client): ReadonlyArray<Finding> =>
   run.watchers.flatMap(({ received, visit }) => {
@@ -443,9 +405,7 @@ const checkStatus = (run: Run, device: Client): ReadonlyArray<Finding> =>
     return [{
       kind: "status",
       text: `${device.id} is wrongly ${status} on ${visit.node}`,
-      excuse: hasForgottenWill(run, accepted(device).at(-1))
-        ? "forgotten member"
-        : clockExcuse(run, accepted(device).at(-1))
+      excuse: clockExcuse(run, accepted(device).at(-1))
     }]
   })
 

@@ -183,14 +183,6 @@ const situations: ReadonlyArray<[Limit, string, () => void, ((situation: () => v
     situation()
     reorder(900, [far], [near])
   }],
-  ["forgotten member", "lost", () => {
-    outage(far, home, "link", -70_000, 4_000)
-    history.givenUp.push({ node: far, member: home, at: start + 3_000 })
-  }, (situation) => () => {
-    situation()
-    const { payload } = publish(2_000, 1)
-    for (const other of run.subscribers) if (other !== client) other.received.push({ payload, at: start + 2_010 })
-  }],
   ["clock set", "status", () => {
     outage(home, far, "cut", 1_000, 4_000)
     history.clockChanges.push({ node: home, at: start + 2_000, millis: 60_000 })
@@ -233,20 +225,17 @@ for (const isPresent of [false, true]) {
 forge(run, "a session is new within the wait", "session", violation, () => moveApart(false, 29_000))
 forge(run, "a session is replaced without an alert", "alert", violation, () => moveApart(false))
 
-forge(run, "a member is forgotten without an alert", "lost", violation, () => {
+forge(run, "a message for a member that has been away for long is lost", "lost", violation, () => {
   outage(far, home, "link", -70_000, 4_000)
+  history.givenUp.push({ node: far, member: home, at: start + 3_000 })
   forgeries.lost(2_000)
 })
 
-for (const [isForgotten, expected] of [[true, "new session"], [false, violation]] as const) {
-  const name = `a session is new after its node's freeze, ${isForgotten ? "with" : "without"} a forgotten member`
-  forge(run, name, "session", expected, () => {
-    outage(near, "*", "freeze", -70_000, 1_000)
-    outage(near, home, "link", 1_000, 4_000)
-    if (isForgotten) history.givenUp.push({ node: near, member: home, at: start + 1_500 })
-    connect(near, 2_000, false)
-  })
-}
+forge(run, "a session is new after its node's freeze", "session", violation, () => {
+  outage(near, "*", "freeze", -70_000, 1_000)
+  outage(near, home, "link", 1_000, 4_000)
+  connect(near, 2_000, false)
+})
 
 for (
   const [clientId, linkedAt, expected] of [

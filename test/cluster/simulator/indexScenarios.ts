@@ -140,16 +140,6 @@ export const indexScenarios: Record<string, (stage: Stage) => Promise<void>> = {
     assert.deepEqual([receivedBy(client), alertsOf(b).includes("session_replaced")], [["kept"], true])
   },
 
-  "REPLACE: an alert names a forgotten member, also if the others have restarted since it went": async (stage) => {
-    const { a, b, c, world } = stage
-    await sleeper(stage, a)
-    a.site.flags = { "cluster.forget_after": "1m" }
-    for (const machine of stage.machines) machine.kill()
-    for (const machine of [b, c]) machine.start()
-    await world.advance(62_000)
-    assert.ok(alertsOf(b).includes("member_data_lost"))
-  },
-
   "RETURN, YIELD: a node that returns late does not serve its copy": async (stage) => {
     const { a, b, world } = stage
     const client = await sleeper(stage, a)

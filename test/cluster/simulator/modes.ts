@@ -7,7 +7,7 @@ const limitsOfOrder = ["interrupted move", "silent node", "moving publisher"] as
 export const exceptions = {
   "interrupted move": ["interrupted move", "silent node"],
   "moving publisher": ["moving publisher"],
-  "replaced session": ["new session", "lost disk", "forgotten member"],
+  "replaced session": ["new session", "lost disk"],
   "older session": ["older session", "clock set"]
 } as const
 
@@ -84,7 +84,7 @@ export const modes = {
     faults: [...failures, ...stops, ...failuresOfTheDatabase, "lost machine", "failed adoption"],
     finalFaults: [...leaves, "return and leave"],
     extraFaults: longFaults,
-    limits: [...limitsOfOrder, "forgotten member", "unstored end"]
+    limits: [...limitsOfOrder, "unstored end"]
   },
   workers: {
     hasDatabase: false,

@@ -70,18 +70,17 @@ export const restartScenarios: Record<string, (stage: Stage) => Promise<void>> =
     assert.ok(operator.received.some(({ payload }) => JSON.parse(payload).is_final))
   },
 
-  "a receipt becomes final when the node of its receiver is forgotten": async (stage) => {
-    const { a, c, machines, world } = stage
-    await stop(stage, ...machines)
-    a.site.flags = { "cluster.forget_after": "1m" }
-    await start(stage, ...machines)
+  "a receipt becomes final when the node of its receiver is removed": async (stage) => {
+    const { a, c, world } = stage
     await sleeper(stage, c, "gate0", "commands")
     const operator = Object.assign(stage.client("operator0"), { topicFilter: "outcomes" })
     await stage.visit(operator, a)
     operator.publish("commands", "open", 1, false, userProperty("emqttd-receipt", "outcomes"))
     await world.advance(1_000)
     c.kill()
-    await world.advance(120_000)
+    await world.advance(10_000)
+    world.after(0, () => a.broker.clusteredNode.membership.remove(c.name), a.process)
+    await world.advance(60_000)
     const { is_final, reasons } = JSON.parse(operator.received.at(-1).payload)
     assert.deepEqual({ is_final, reasons }, { is_final: true, reasons: { unreported: 1 } })
   },

@@ -446,6 +446,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
 
 replacePlatform(undefined)
 const { openStage } = await import("./Stage.ts")
+const { absenceScenarios } = await import("./absenceScenarios.ts")
 const { databaseScenarios } = await import("./databaseScenarios.ts")
 const { outageScenarios } = await import("./outageScenarios.ts")
 const { groupScenarios } = await import("./groupScenarios.ts")
@@ -461,6 +462,7 @@ let failed = 0
 for (
   const [name, play] of Object.entries({
     ...scenarios,
+    ...absenceScenarios,
     ...replacementScenarios,
     ...adoptionScenarios,
     ...pageScenarios,

@@ -85,6 +85,7 @@ export const recordPolicies: Readonly<Record<string, ReadonlyArray<string>>> = {
     "cluster_adoption",
     "cluster_peer",
     "cluster_member",
+    "cluster_member_entry",
     "cluster_position"
   ]
 }

@@ -315,15 +315,6 @@ describe("the usage after the loss of a store", () => {
     await expectGap(a, b)
   })
 
-  it("is incomplete after cluster.forget_after", async () => {
-    const { a, b, cluster } = await startThree((settings) => ({
-      ...settings,
-      cluster: { ...settings.cluster, forgetAfterMillis: 1_000 }
-    }))
-    await cluster.kill("c")
-    await expectGap(a, b)
-  })
-
   it("is incomplete if a node returns empty, and an alert names a clock before its former start", async () => {
     let starts = 0
     const { a, b, cluster } = await startThree((settings) => {

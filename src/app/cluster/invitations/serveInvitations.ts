@@ -113,12 +113,12 @@ const obstacleTo = (
 
 /** Living members come first. */
 const membersOf = ({ membership }: ClusteredNode): ReadonlyArray<KeptPeer> =>
-  [...membership.table.members.values()]
+  membership.all
     .filter(({ address, status }) => status !== "left" && nodeAddressOf(address) !== undefined)
     .sort((one, other) => Number(one.status === "dead") - Number(other.status === "dead"))
     .map(({ address, name }) => ({ name, address }))
 
-/** A peer stays until it leaves or is removed. So two nodes find each other also after `cluster.forget_after`. */
+/** A peer stays until it leaves or is removed. */
 const withPeers = (
   { inviter, ...kept }: KeptMembership,
   node: ClusteredNode,

@@ -76,8 +76,8 @@ export class Absences implements BusPart, MembersListener {
   }
 
   tick(now: number): void {
-    // No call reports that a member from before this node's start was forgotten. So the set is computed again.
-    if (this.known?.size !== 0) this.known = undefined
+    // No call reports a member that a peer has named. So the set is computed again.
+    this.known = undefined
     if (!this.missesMembers) this.completeAt = now
     if (now - this.completeAt > joinMillis) this.unsettle()
     else if (now >= this.unsettledUntil) this.tell(false)

@@ -67,7 +67,7 @@ export class ClusterReconciler implements Reconciler, BusPart {
       ...options,
       counts: counters,
       rememberMillis: cluster.forgetAfterMillis,
-      keepsTombstones: () => this.keepsTombstones,
+      keepsTombstones: () => this.keepsTombstones || absences.isUnsettled,
       maxRecords: cluster.maxFacts,
       onNews: (clientId) => sessions.transfers.reconcile(clientId)
     })

@@ -44,7 +44,7 @@ interface Backlog {
 
 export interface ConnectionRecordsOptions extends PostingContext {
   readonly rememberMillis: number
-  /** True while a member that is never forgotten may need older records. */
+  /** True while an absent member may need older records. */
   readonly keepsTombstones?: () => boolean
   /** Above this number, the oldest record is dropped. */
   readonly maxRecords: number

@@ -62,7 +62,7 @@ export const queues = (run: Run): Load => {
     check: () => [
       ...[camera, historian].flatMap((client) => checkSession(run, client)),
       ...withoutDropped(checkMessages(run, historian, [{ publisher: camera, sent: camera.sent }])),
-      ...(history.lostDisks.length + history.forgotten.length > 0 ? [] : incomplete).map((id): Finding => (
+      ...(history.lostDisks.length > 0 ? [] : incomplete).map((id): Finding => (
         { kind: "alert", text: `the queue of ${id} is reported as incomplete, but no store is lost` }
       ))
     ]

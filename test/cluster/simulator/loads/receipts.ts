@@ -81,7 +81,7 @@ export const receipts = (run: Run): Load => {
 
   /** A lost store takes the receipts with it, and the outcomes that it had not reported. */
   const unfinished = (): ReadonlyArray<string> => {
-    if (history.lostDisks.length + history.forgotten.length > 0) return []
+    if (history.lostDisks.length > 0) return []
     const last = new Map(shown.map(({ view }) => [view.id, view]))
     const told = operator.received.filter(({ payload }) => JSON.parse(payload).is_final)
     const hadNewSession = operator.visits.filter(({ acceptedAt, sessionPresent }) =>

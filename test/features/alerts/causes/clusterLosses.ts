@@ -76,11 +76,6 @@ const withDeadPeer = async (
   return a
 }
 
-const forget = (a: InnerBroker): void => {
-  const member = membershipOf(a).table.get("b") ?? assert.fail("no member")
-  member.since -= a.broker.services.settings.cluster.forgetAfterMillis
-}
-
 export const causes: ReadonlyArray<Cause> = [{
   kind: outboxFull,
   cause: async (scene) => {
@@ -92,7 +87,7 @@ export const causes: ReadonlyArray<Cause> = [{
   cause: async (scene) => {
     const a = await withDeadPeer(scene, false)
     await publish(a, 3)
-    forget(a)
+    a.broker.clusteredNode?.cluster.post(() => membershipOf(a).remove("b"))
     return { subject: "b", count: 3, message: /another node was removed/ }
   }
 }, {
@@ -111,7 +106,10 @@ export const causes: ReadonlyArray<Cause> = [{
 }, {
   kind: memberDataLost,
   cause: async (scene) => {
-    forget(await withDeadPeer(scene, false))
+    const a = await withDeadPeer(scene, true)
+    membershipOf(a).setHasStore("b", false)
+    const member = membershipOf(a).table.get("b") ?? assert.fail("no member")
+    member.since -= a.broker.services.settings.cluster.forgetAfterMillis
     return { subject: "b" }
   }
 }, {
