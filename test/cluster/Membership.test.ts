@@ -38,9 +38,10 @@ describe("the machines of a cluster", () => {
     assert.deepStrictEqual([a, workers[0]].map((name) => swarm.members.get(name)?.membership.seesMajority), expected)
   })
 
-  it("only other machines forget a dead worker", () => {
+  it("only other machines forget a dead worker without a store", () => {
     const workersOf = (name: string) => workers.includes(name) ? workers.filter((one) => one !== name) : []
     const swarm = withMembers({ hostOf: () => "host", workersOf, forgetAfterMillis: 60_000 })
+    for (const { membership } of swarm.members.values()) membership.setHasStore(workers[2], false)
     swarm.kill(workers[2])
     swarm.advance(120_000)
     assert.deepStrictEqual([a, workers[0]].map((name) => swarm.statusSeenBy(name, workers[2])), [undefined, "dead"])

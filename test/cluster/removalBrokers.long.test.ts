@@ -4,7 +4,7 @@ import { Effect } from "effect"
 import type { Settings } from "../../src/config/Settings.ts"
 import type { Removal } from "../../src/manage/cluster/api.ts"
 import { removeMembers } from "../../src/manage/cluster/handlers.ts"
-import { adminCall } from "../support/adminCall.ts"
+import { ApiClient, withHttp } from "./ApiClient.ts"
 import { BrokerCluster, type ClusteredBroker, until } from "./BrokerCluster.ts"
 import { killAndWait, subscribe } from "./deadMembers.ts"
 import { numbered, publishAll, takeUntil } from "./streamsOfMessages.ts"
@@ -17,7 +17,7 @@ afterEach(() => cluster.stop())
 
 const start = (settings: Partial<Settings["cluster"]>, ...names: ReadonlyArray<string>) => {
   cluster = new BrokerCluster((all) => ({
-    ...all,
+    ...withHttp(all),
     log: { ...all.log, level: "warning" },
     cluster: { ...all.cluster, ...settings }
   }))
@@ -62,10 +62,10 @@ describe("the removal of a dead member", () => {
     await subscribe(c, "device", "t")
     await killAndWait(cluster, "c")
     await cluster.kill("a")
-    const [a] = await cluster.start("a")
+    const a = await cluster.startOne("a")
     await publish(a, "t", "1", "2")
     const missing = async () =>
-      (await adminCall(a, "GET", "/api/v1/clients")).body.missing?.map(({ node }) => node) ?? []
+      (await new ApiClient(a.broker).call("GET", "/api/v1/clients")).body.missing?.map(({ node }) => node) ?? []
     assert.deepStrictEqual(await missing(), ["c"])
     assert.deepInclude(await remove(a, "c", {}), { members: ["c"], messages: 2, missing: [] })
     assert.deepStrictEqual(await missing(), [])
