@@ -55,7 +55,7 @@ export const startStoreReplicas = Effect.fnUntraced(function* (
     upkeep: (replica, hasCommitted) => compact(replica, { counters, log }, hasCommitted),
     forceCommit: () => journal.commits.force(),
     isEnabled: () => isEnabled,
-    isMember: (name) => membership.status(name) !== undefined,
+    isMember: (name) => (membership.member(name)?.status ?? "left") !== "left",
     isRunning: (name) => links.peers.has(name) || membership.present.includes(name),
     hasStopped: (name) => membership.hasStopped(name),
     refusal: () =>

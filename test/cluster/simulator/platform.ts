@@ -106,6 +106,7 @@ const replacements: Record<string, (source: string) => string> = {
   "store/sqlite/adoptedStores.ts": () =>
     `${imports} export const readAdoptedMark = (folder) => Effect.sync(() => simulated.disks.get(folder).mark),
       markAdopted = (folder, mark) => Effect.sync(() => simulated.disks.get(folder).mark = mark),
+      setAsideIfAdopted = () => Effect.undefined,
       foldersSetAside = () => Effect.succeed([])`,
   "app/cluster/adoption/directoryCopies.ts": () =>
     `${imports} export const directoryCopy = (folder) => Effect.sync(() => simulated.disks.get(folder).copyAt(folder)),
