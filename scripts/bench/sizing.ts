@@ -1,7 +1,7 @@
 // `make bench WHAT=sizing`: measures the memory, the disk space and the daily writes that docs/operate/sizing.md needs,
-// and computes its examples from them. Each figure gets a new broker. A run takes about 13 minutes, and needs root.
-// Environment: SCALE=1 multiplies all counts, EMQTTD="command". For the loads of a small machine: WARMUP=60 and SECS=600
-// in seconds, and ONLY=idle,home measures nothing else. Only a run without them writes the page.
+// and computes its examples from them. Each figure gets a new broker. A run takes about 33 minutes, and needs root.
+// Environment: SCALE=1 multiplies all counts, EMQTTD="command". For the loads of a small machine: WARMUP=60 and
+// SECS=1800 in seconds, and ONLY=idle,home measures nothing else. Only a run without them writes the page.
 // Invariant: a refused client or message ends the benchmark.
 import * as fs from "node:fs"
 import * as os from "node:os"
@@ -19,7 +19,11 @@ import { scenarioNamed, type Transport } from "./scenarios.ts"
 import { writeSection } from "./writtenSection.ts"
 
 const scale = numberFrom("SCALE", 1)
-const seconds = numberFrom("SECS", 600)
+/**
+ * The file of a store grows in steps, and a step writes as much as the commits of a home do in 20 minutes. A shorter
+ * window misses the step or counts it too often: in ten minutes the same home shows 26 MB or 110 MB a day.
+ */
+const seconds = numberFrom("SECS", 1_800)
 const warmupSeconds = numberFrom("WARMUP", 60)
 const only = process.env["ONLY"]?.split(",").filter(Boolean) ?? []
 const scaled = (count: number): number => Math.ceil(count * scale)
