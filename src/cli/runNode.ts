@@ -11,6 +11,7 @@ import { workerSettings } from "../config/workerSettings.ts"
 import { startWriterEarly } from "../store/sqlite/startWriter.ts"
 import { checkRuntime } from "./checkRuntime.ts"
 import { logLayer } from "./logLayer.ts"
+import { continueMove, requireRightStore } from "./store/prepareStore.ts"
 
 interface Command<R> {
   /** Reads the settings. A reload passes those of the start, whose kept peers stay in force. */
@@ -22,7 +23,7 @@ interface Command<R> {
 
 export const runNode = Effect.fnUntraced(function* <R>(first: LoadedSettings, command: Command<R>) {
   yield* checkRuntime(first)
-  let loaded = yield* prepare(first)
+  let loaded = yield* prepare(yield* withStore(first, command))
   yield* runUntilRestart(loaded, command)
   while (true) {
     const former = loaded
@@ -42,6 +43,15 @@ export const runNode = Effect.fnUntraced(function* <R>(first: LoadedSettings, co
 
 const exit = ({ exitCode = ExitCode.InputOutput, message }: { readonly exitCode?: number; readonly message: string }) =>
   exitWith(exitCode, message.split("\n").map((line) => `emqttd: ${line}`))
+
+/** Returns the settings that apply after a move of the store. */
+const withStore = Effect.fnUntraced(function* <R>(first: LoadedSettings, { load }: Command<R>) {
+  if (first.settings.node.worker > 0) return first
+  const hasChanged = yield* Effect.provide(continueMove(first), logLayer(first.settings.log))
+  const loaded = hasChanged ? yield* load() : first
+  yield* requireRightStore(loaded.settings)
+  return loaded
+}, Effect.catchIf((error) => error._tag !== "ExitWith", exit))
 
 const prepare = Effect.fnUntraced(function* (loaded: LoadedSettings) {
   if (!isJoining(loaded)) return loaded

@@ -21,9 +21,11 @@ import { firstMember } from "../config/workerSettings.ts"
 import { accessErrors, certificateErrors, checkFeatures, featureErrors } from "../manage/config/stored/fileErrors.ts"
 import { addressErrors } from "../manage/config/stored/nodeErrors.ts"
 import { inspectAdminSocket } from "../manage/server/socket.ts"
+import { mayPass } from "../store/Engine.ts"
 import { gossipWarning, ownershipOf } from "../store/openEngine.ts"
 import { keepsNothing, openIfStored } from "../store/workers/workerStores.ts"
 import { runtimeErrors } from "./checkRuntime.ts"
+import { requireRightStore } from "./store/prepareStore.ts"
 
 const linesOf = <A, R>(checked: Effect.Effect<A, { readonly message: string }, R>) =>
   Effect.match(checked, { onFailure: ({ message }) => [`emqttd: ${message}`], onSuccess: () => [] })
@@ -32,6 +34,8 @@ const linesOf = <A, R>(checked: Effect.Effect<A, { readonly message: string }, R
 const storeErrors = Effect.fnUntraced(function* (settings: Settings, onWarning: (line: string) => void) {
   const { ca, engine } = settings.store
   if (keepsNothing(settings)) return []
+  const ofMove = yield* linesOf(Effect.catchIf(requireRightStore(settings), mayPass, () => Effect.void))
+  if (ofMove.length > 0) return ofMove
   if (engine === "sqlite") {
     const opened = Effect.scoped(openIfStored(settings))
     return yield* linesOf(Effect.catchIf(opened, ({ kind }) => kind === "locked" || kind === "full", () => Effect.void))

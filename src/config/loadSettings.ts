@@ -22,6 +22,7 @@ import {
   valueAt
 } from "./SettingsSource.ts"
 import { settingsWarnings } from "./settingsWarnings.ts"
+import { moveWarnings } from "./storeEngine.ts"
 import { leftoverIn, leftoversOf, secretWarnings } from "./valueWarnings.ts"
 
 export interface LoadedSettings {
@@ -134,6 +135,7 @@ export const loadSettings = Effect.fn("loadSettings")(
         ...misnamed.warnings,
         ...[...leftovers].map(([key, cause]) => `${originIn(texts)(key.split("."))}: ${cause}`),
         ...secretWarnings(catalog, mergedSource(parsed)),
+        ...moveWarnings(decoded.success),
         ...settingsWarnings(decoded.success)
       ]
     }

@@ -15,6 +15,10 @@ import { schemaOf, withSchema } from "./storeUrl.ts"
 export const workerDirectory = (dataDir: string, worker: number): string =>
   worker === 1 ? dataDir : path.join(dataDir, `worker-${worker}`)
 
+/** The data directory of the node, also from the settings of a worker. */
+export const dataDirOfNode = ({ node: { dataDir, worker } }: Pick<Settings, "node">): string =>
+  worker > 1 ? path.dirname(dataDir) : dataDir
+
 /** The upper limit of `node.workers`. */
 export const maxWorkers = 256
 

@@ -10,7 +10,7 @@ import type { StoreSettings } from "../config/sections/store.ts"
 import type { Settings } from "../config/Settings.ts"
 import { sqliteFileName } from "../config/storeEngine.ts"
 import { defaultSchema } from "../config/storeUrl.ts"
-import { schemaOfNode } from "../config/workerSettings.ts"
+import { dataDirOfNode, schemaOfNode } from "../config/workerSettings.ts"
 import type { LogSink } from "../metrics/EventLog.ts"
 import { type Engine, type StoreFailure, storeFailure } from "./Engine.ts"
 import { openMemory } from "./MemoryEngine.ts"
@@ -19,6 +19,7 @@ import { type Choice, chooseOwnership } from "./shared/chooseOwnership.ts"
 import { openOwnStore } from "./shared/openMemberStore.ts"
 import { diskWatchMillis, type OpenOptions } from "./sqlite/protocol.ts"
 import { openSqlite } from "./sqlite/SqliteEngine.ts"
+import { requireNotMoved } from "./transfer/movedStore.ts"
 
 /** A burst for a persistent session fills SQLite's caches. So on a small machine each gets only this part of the memory. */
 const partOfMemory = 1 / 24
@@ -50,6 +51,7 @@ export const openNodeEngine = Effect.fnUntraced(function* (
 ): Effect.fn.Return<Engine, StoreFailure, Scope.Scope> {
   const { cluster, node, store } = settings
   const { durability } = store
+  if (store.engine === "sqlite" && durability !== "memory") yield* requireNotMoved(dataDirOfNode(settings))
   const choice = yield* ownershipOf(settings)
   if (choice._tag === "Refused") {
     return yield* Effect.fail(storeFailure("other", `store of ${nodeNameOf(settings)}: ${choice.reason}`))
@@ -81,7 +83,7 @@ export const gossipWarning = (reason: string): string =>
 
 const loadMemberSchema = Effect.promise(() => import("./postgres/cluster/memberSchema.ts"))
 
-const locationOf = (settings: Settings): ClusterLocation => {
+export const locationOf = (settings: Settings): ClusterLocation => {
   const { cluster: { name, ownership }, store: { ca, url } } = settings
   return { url, ca, cluster: name, createsSchema: ownership === "auto" && schemaOfNode(settings) !== defaultSchema }
 }

@@ -24,6 +24,7 @@ cluster:
   maxUnavailable: 1
 
 # "sqlite" keeps the data of each node on a volume. "postgres" keeps it in your database, and needs no volume.
+# "move" keeps the volumes, and moves their data to the database while the pods are replaced.
 store: sqlite
 
 sqlite:

@@ -1,13 +1,17 @@
 // Makes the part of the cluster that replicates stores, and opens the replicas that this member holds.
 import { Cause, Context, Effect, FiberSet } from "effect"
+import { existsSync } from "node:fs"
 import { isMemorySmall } from "../../base/platform/memoryLimit.ts"
 import { chooseHolder } from "../../cluster/storeReplicas/chooseHolder.ts"
 import { StoreReplicas } from "../../cluster/storeReplicas/StoreReplicas.ts"
 import { isOnNetwork } from "../../config/nodeAddresses.ts"
 import { nodeAddressOf } from "../../config/sections/cluster.ts"
+import { moveFile } from "../../config/StoreMove.ts"
+import { dataDirOfNode } from "../../config/workerSettings.ts"
 import { type PreparedNode, RecoveryDetails } from "../../manage/cluster/ClusteredNode.ts"
 import { defect } from "../../metrics/generalAlerts.ts"
 import { logSink } from "../../metrics/logSink.ts"
+import { storeFile } from "../../store/openEngine.ts"
 import { type ReplicaFiles, replicaFiles } from "../../store/replication/ReplicaFiles.ts"
 import { leaseOf } from "../../store/shared/HeldLease.ts"
 import type { Core } from "../start/startCore.ts"
@@ -18,21 +22,23 @@ export const SimulatedReplicas = Context.Reference<ReplicaFiles | undefined>("em
   defaultValue: () => undefined
 })
 
-/** Returns undefined for a recovery broker, and if the cluster consists of the workers of one node. */
+/** Returns undefined for a recovery broker, in a shared database, and if the cluster is the workers of one node. */
 export const startStoreReplicas = Effect.fnUntraced(function* (
   node: PreparedNode,
   { live, services: { counters, log, scheduler, settings } }: Core,
   { engine, journal, replication }: DurableStore,
   isRegrouping: boolean
 ) {
-  const isInDatabase = leaseOf(engine)?.isRequired === true
-  if (!isOnNetwork(settings) || isInDatabase || (yield* RecoveryDetails) !== undefined) return undefined
+  if (!isOnNetwork(settings) || (yield* RecoveryDetails) !== undefined) return undefined
   const { cluster, lifecycle, links, membership, membership: { machines, self, table } } = node
   const files = (yield* SimulatedReplicas) ?? replicaFiles(settings.node.dataDir, {
     durability: settings.store.durability === "process" ? "process" : "fsync",
     savesMemory: isMemorySmall(),
     log: yield* logSink
   })
+  // A member whose store has moved to the database may still have to release its replica.
+  const hadSqlite = [moveFile, storeFile].some((file) => existsSync(file(dataDirOfNode(settings))))
+  if (leaseOf(engine)?.isRequired === true && !hadSqlite && (yield* files.list).length === 0) return undefined
   let isEnabled = settings.cluster.replicatesStore
   live.onChange((next) => void (isEnabled = next.cluster.replicatesStore))
   const hostOf = (name: string) => nodeAddressOf(table.get(name)?.address ?? "")?.host

@@ -43,8 +43,8 @@ export const storeCommand = (readSettings: ReadSettings, ofFeatures: ReadonlyArr
     ),
     Command.withShortDescription("Write all data as lines of JSON"),
     Command.withExamples([
-      { command: "emqttd store export > store.ndjson", description: "Export from SQLite" },
-      { command: "emqttd store import store.ndjson --config postgres.toml", description: "Import into PostgreSQL" }
+      { command: "emqttd store export > store.ndjson", description: "Export the store" },
+      { command: "emqttd store import store.ndjson --config other.toml", description: "Import into another store" }
     ])
   )
 
@@ -55,6 +55,20 @@ export const storeCommand = (readSettings: ReadSettings, ofFeatures: ReadonlyArr
   ).pipe(
     Command.withDescription("Fill an empty store from an export. Stop the broker first."),
     Command.withShortDescription("Fill an empty store from an export")
+  )
+
+  const move = Command.make(
+    "move",
+    {
+      dryRun: switchFlag("dry-run", "Check the store and the database, and change nothing")
+    },
+    ({ dryRun }) =>
+      jobRunner(readSettings, () => import("./planMove.ts"))((jobs, _, loaded) => jobs.planMove(loaded, dryRun))
+  ).pipe(
+    Command.withDescription(
+      "Move the SQLite store of this node to the PostgreSQL database in store.url. The node may be running: its next start copies the store. In a cluster, move one node after the other."
+    ),
+    Command.withShortDescription("Move the store from SQLite to PostgreSQL")
   )
 
   const prepareJoin = Command.make("prepare-join", {
@@ -76,6 +90,7 @@ export const storeCommand = (readSettings: ReadSettings, ofFeatures: ReadonlyArr
         placed(30, stats),
         placed(60, exportTo),
         placed(70, importFrom),
+        placed(75, move),
         placed(80, prepareJoin),
         ...ofFeatures
       ])

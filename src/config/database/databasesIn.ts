@@ -52,7 +52,7 @@ export const databaseWarnings = (settings: Settings): ReadonlyArray<string> => {
     ...url !== "" && engine !== "postgres"
       ? [
         engine === "sqlite"
-          ? "store.url is not in use, because the store is in SQLite. Move the store, or remove store.url"
+          ? "store.url is not in use, because the store is in SQLite. To move it there, run: emqttd store move"
           : `store.url is ignored, because store.engine is "${engine}". Remove one of them`
       ]
       : [],

@@ -36,6 +36,8 @@ export const ClusterMember = Schema.Struct({
    */
   routes: Schema.Int,
   routes_digest: Schema.String,
+  /** The ID of the shared database that has the store of this linked member. */
+  database: Schema.optionalKey(Schema.String),
   /** The node that serves the store of this failed member. The other fields then describe its recovery broker. */
   stand_in_on: Schema.optionalKey(Schema.String),
   /**

@@ -224,12 +224,14 @@ const memberOf = (
   const target = links.dialer.ofMember(name)
   const { program, versions } = links.identity
   const known = routes.digestOf(name)
+  const database = name === self ? links.identity.database : links.databaseOf(name) ?? ""
   return {
     name,
     status,
     address,
     since: toSystemTime(since),
     started: epoch,
+    ...database !== "" && { database },
     ...(name === self
       ? { link: "self", link_since: null, link_fault: "", program, protocol: versions.highest }
       : link === undefined

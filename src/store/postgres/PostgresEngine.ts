@@ -53,6 +53,8 @@ export interface PostgresOptions {
   readonly adopts?: boolean
   /** Given if the table of members decides who gets this store. */
   readonly member?: MemberLease & { readonly progress: Progress; readonly markMembers: RewindParts["markMembers"] }
+  /** Reserves the store for a member that is in no table of members yet (cluster/memberSchema.ts). */
+  readonly mark?: string
   /** With it, the next start notices commits that the database has lost meanwhile. */
   readonly dataDirectory?: string | undefined
   readonly log?: LogSink
@@ -185,10 +187,11 @@ const encodingOf = (query: Query): PgStep<string> =>
 
 export const openPostgres = (options: PostgresOptions): OpenEngine =>
   Effect.gen(function* () {
-    const { adopts = false, ca = "", dataDirectory, durability, limits, log = () => {}, member, url } = options
+    const { adopts = false, ca = "", dataDirectory, durability, limits, log = () => {}, mark = "", member, url } =
+      options
     const address = yield* parseAddress(url, ca)
     const { name, schema } = address
-    const lease = new Lease(schema, name, member)
+    const lease = new Lease(schema, name, member ?? (mark === "" ? undefined : { token: 0, mark, isHolder: "true" }))
     // Other members may have to adopt a new store too.
     const newVersion = (yield* KeptFormat) === undefined ? storeVersion : format3
     const writer = new PgConnector(

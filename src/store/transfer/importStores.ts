@@ -10,6 +10,7 @@ import {
   growingChanges,
   type MessageRow,
   noChanges,
+  type ReadableStore,
   type StoreFailure,
   type StoreReader
 } from "../Engine.ts"
@@ -17,6 +18,7 @@ import { currentChanges } from "../migration/exports.ts"
 import { leaseOf } from "../shared/HeldLease.ts"
 import type { OwnerChange } from "../shared/OwnerTable.ts"
 import { isEmpty } from "./emptyStore.ts"
+import { exportStore } from "./exportStore.ts"
 import {
   deliveryOf,
   exportVersion,
@@ -32,8 +34,10 @@ import {
 export class ImportRefused extends Data.TaggedError("ImportRefused")<{ readonly message: string }> {}
 
 const linesAtOnce = 1_000
+const charactersAtOnce = 4_000_000
 
 type Header = Extract<Line, { emqttd_store: unknown }>["emqttd_store"]
+type Numbers = Pick<Header, "version" | "session" | "message">
 
 const refused = (message: string) => new ImportRefused({ message })
 
@@ -97,25 +101,65 @@ const fill = Effect.fnUntraced(function* (
   lines: NumberedLines,
   now: number
 ): Effect.fn.Return<Header | undefined, StoreFailure | ImportRefused> {
-  let imported = 0
-  let batch = growingChanges()
-  let messages = new Map<number, MessageRow>()
-  const flush = Effect.suspend(() => {
-    const full = { ...batch, messages: [...messages.values()] }
-    batch = growingChanges()
-    messages = new Map()
-    return engine.commit(header.version < exportVersion ? currentChanges(full) : full, now)
-  })
+  const writer = new LineWriter(engine, header, now)
   let line = yield* lines.next
-  for (; line !== undefined && !("emqttd_store" in line); line = yield* lines.next) {
-    put(batch, messages, line)
-    if ("session" in line) imported = Math.max(imported, line.session.session)
-    if (lines.number % linesAtOnce === 0) yield* flush
-  }
-  yield* flush
-  yield* keepHighest(engine, header, imported, now)
+  for (; line !== undefined && !("emqttd_store" in line); line = yield* lines.next) yield* writer.write([line])
+  yield* writer.end
   return line?.emqttd_store
 })
+
+/** Copies a store into an empty one. */
+export const copyStore = Effect.fnUntraced(function* (from: ReadableStore, to: Engine) {
+  const { committedAt, message, session } = from.highest
+  const writer = new LineWriter(to, { version: exportVersion, session, message }, committedAt)
+  yield* exportStore(from, (lines) => writer.write(lines))
+  yield* writer.end
+})
+
+/** Commits the lines of one store in batches. */
+class LineWriter {
+  private readonly engine: Engine
+  private readonly header: Numbers
+  private readonly now: number
+  private batch = growingChanges()
+  private messages = new Map<number, MessageRow>()
+  private lines = 0
+  private characters = 0
+  private highestSession = 0
+
+  constructor(engine: Engine, header: Numbers, now: number) {
+    this.engine = engine
+    this.header = header
+    this.now = now
+  }
+
+  write(lines: ReadonlyArray<Line>): Effect.Effect<void, StoreFailure> {
+    for (const line of lines) {
+      put(this.batch, this.messages, line)
+      if ("session" in line) this.highestSession = Math.max(this.highestSession, line.session.session)
+      this.characters += contentOf(line).length
+    }
+    this.lines += lines.length
+    return this.lines >= linesAtOnce || this.characters >= charactersAtOnce ? this.flush : Effect.void
+  }
+
+  private readonly flush = Effect.suspend(() => {
+    const full = { ...this.batch, messages: [...this.messages.values()] }
+    this.batch = growingChanges()
+    this.messages = new Map()
+    this.lines = this.characters = 0
+    return this.engine.commit(this.header.version < exportVersion ? currentChanges(full) : full, this.now)
+  })
+
+  readonly end = Effect.andThen(this.flush, () => keepHighest(this.engine, this.header, this.highestSession, this.now))
+}
+
+/** The part of a line that can be large. */
+const contentOf = (line: Line): string => {
+  if ("delivery" in line) return line.delivery.message.packet
+  if ("retained" in line) return line.retained.message.packet
+  return "record" in line ? line.record.value : ""
+}
 
 const put = (batch: GrowingChanges, messages: Map<number, MessageRow>, line: Line): void => {
   if ("session" in line) batch.sessions.push(sessionOf(line))
@@ -136,7 +180,7 @@ const put = (batch: GrowingChanges, messages: Map<number, MessageRow>, line: Lin
  * Numbers must never be used again, even after their rows are gone. So this writes rows with the highest numbers and
  * deletes them, and the store remembers the numbers.
  */
-const keepHighest = (engine: Engine, { message, session }: Header, imported: number, now: number) =>
+const keepHighest = (engine: Engine, { message, session }: Numbers, imported: number, now: number) =>
   session === 0 ? Effect.void : Effect.andThen(
     engine.commit({ ...noChanges, ...mark(session, message, imported) }, now),
     engine.commit(

@@ -42,6 +42,13 @@ export class Service {
 
   /** `tables` has the settings that all nodes share. */
   start(setup: Setup, peers: ReadonlyArray<Service>, tables: string): void {
+    this.configure(setup, peers, tables)
+    this.isWanted = true
+    this.spawn()
+  }
+
+  /** Writes the config file. */
+  configure(setup: Setup, peers: ReadonlyArray<Service>, tables: string): void {
     const { ownership, storeUrl } = this.setup = setup
     fs.writeFileSync(
       `${this.data}.toml`,
@@ -65,8 +72,6 @@ peers = ${JSON.stringify(peers.map(({ clusterAddress }) => clusterAddress))}
 ${ownership === undefined ? "" : `ownership = "${ownership}"`}
 ${tables}`
     )
-    this.isWanted = true
-    this.spawn()
   }
 
   /** The log since the last start. */

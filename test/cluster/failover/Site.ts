@@ -5,6 +5,7 @@ import * as os from "node:os"
 import * as path from "node:path"
 import { setTimeout as delay } from "node:timers/promises"
 import { seeded } from "../../base/otp/turns.ts"
+import { run } from "../../cli/EmqttdProcess.ts"
 import { eventually } from "../../support/eventually.ts"
 import { freePort } from "../../support/freePort.ts"
 import { HaProxy } from "../../support/HaProxy.ts"
@@ -95,6 +96,31 @@ export class Site {
       await this.fleet.served()
       await afterEach()
     }
+  }
+
+  /** Moves the store of the node to the database of this setup. A start is killed at each of these log lines. */
+  async move(node: Service, setup: Setup, kills: ReadonlyArray<RegExp>): Promise<void> {
+    node.configure(setup, this.nodes, this.tables)
+    // The command refuses until the version of the new cluster has risen.
+    await eventually("the move is planned", async () => {
+      const { code, stderr, stdout } = await run(["store", "move", "--config", `${node.data}.toml`])
+      this.tell(`STEP ${node.name} plans its move: ${JSON.stringify(stdout + stderr)}`)
+      return code === 0
+    })
+    this.fleet.sleep()
+    await node.stop("SIGTERM")
+    const woken = this.fleet.wake()
+    for (const moment of kills) {
+      this.start(node, setup)
+      await node.processes.at(-1)?.told(new RegExp(`${moment.source}|is ready`))
+      this.tell(`STEP ${node.name} gets SIGKILL`)
+      this.failures.push(performance.now())
+      await node.stop("SIGKILL")
+    }
+    this.start(node, setup)
+    await woken
+    await this.healthy()
+    await this.fleet.served()
   }
 
   /** Kills the node, and starts it with this setup when `meanwhile` is done. */

@@ -16,6 +16,7 @@ export const caseNames = [
   "gossip",
   "restart",
   "upgrade",
+  "move",
   "patroni",
   "sqlite-restart",
   "sqlite-upgrade",

@@ -29,7 +29,16 @@ export class Pod {
     this.folder = fs.mkdtempSync(path.join(network.folder, `${this.name}-`))
   }
 
+  /** An init container has the variables and the volumes of the main one. */
   async start(): Promise<void> {
+    for (const { args } of this.release.pod.spec.initContainers ?? []) {
+      const [code] = await once(await this.run(args), "close")
+      if (code !== 0) throw new Error(`an init container of ${this.name} has failed:\n${this.log}`)
+    }
+    this.child = await this.run([])
+  }
+
+  private async run(command: ReadonlyArray<string>): Promise<ChildProcess> {
     const mounts = this.release.pod.spec.containers[0].volumeMounts
       .flatMap(({ mountPath, name }) => [this.makeVolume(name), mountPath])
     const [enter = "", ...args] = [
@@ -37,8 +46,9 @@ export class Pod {
       ...["unshare", "--mount", "--pid", "--fork", "sh", path.join(import.meta.dirname, "container.sh")],
       ...[this.makeRoot(), instruction("WORKDIR"), brokerBinary ?? "", "/emqttd", ...mounts, "--", ...this.emqttd]
     ]
-    this.child = spawn(enter, args, { stdio: ["ignore", "ignore", "pipe"] })
-    this.child.stderr?.on("data", (chunk: Buffer) => this.log += chunk.toString())
+    const child = spawn(enter, [...args, ...command], { stdio: ["ignore", "ignore", "pipe"] })
+    child.stderr.on("data", (chunk: Buffer) => this.log += chunk.toString())
+    return child
   }
 
   /** The number of a port that the container has named. */

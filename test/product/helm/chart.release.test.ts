@@ -37,6 +37,7 @@ describe.skipIf(kubernetesMissing !== undefined)("the chart", () => {
     ["one node with PostgreSQL", postgres],
     ["a cluster with SQLite", cluster],
     ["a cluster with PostgreSQL", { ...cluster, ...postgres }],
+    ["a cluster that moves to PostgreSQL", { ...cluster, ...postgres, store: "move" }],
     ["all other values", {
       image: { digest: `sha256:${"0".repeat(64)}` },
       imagePullSecrets: [{ name: "registry" }],

@@ -41,6 +41,7 @@ export interface Container
 export interface PodTemplate {
   readonly metadata: { readonly labels: Texts; readonly annotations: Texts }
   readonly spec: {
+    readonly initContainers?: ReadonlyArray<{ readonly args: ReadonlyArray<string> }>
     readonly containers: readonly [Container]
     readonly volumes: ReadonlyArray<Volume>
     readonly securityContext: { readonly runAsUser: number; readonly runAsGroup: number; readonly fsGroup: number }

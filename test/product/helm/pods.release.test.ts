@@ -241,6 +241,33 @@ describe("the pods of the chart", onlyIf(isWanted), () => {
     })
   })
 
+  it("move from SQLite to PostgreSQL while they are replaced, and then need no volumes", async () => {
+    await begin()
+    const cluster = { cluster: { enabled: true } }
+    release.install(cluster)
+    const nodes = await startTogether(10)
+    addUser(nodes[0])
+    await openSession(nodes[0], "meter")
+    await publish(nodes[1], "to/meter", "before")
+    for (const pod of nodes) await eventually("the version rises", () => pod.log.includes("version has risen"))
+
+    release.install({ ...cluster, ...stores.PostgreSQL, store: "move" })
+    for (const ordinal of [2, 1, 0]) {
+      assert.strictEqual(await nodes[ordinal]?.stop(), 0)
+      nodes[ordinal] = await start(ordinal, 20 + ordinal)
+      publishPods()
+      await nodes[ordinal].untilReady()
+      assert.include(nodes[ordinal].log, "store: moved to PostgreSQL")
+      await untilOneCluster(...nodes)
+    }
+    await publish(nodes[1], "to/meter", "after")
+    await Promise.all(nodes.map((pod) => pod.stop()))
+
+    release.uninstall()
+    release.install({ ...cluster, ...stores.PostgreSQL })
+    assert.strictEqual(await resume((await startTogether(30))[2], "meter", 2), "before\nafter\n")
+  })
+
   it("serve TLS and metrics, refuse strangers, and get the texts of the values unchanged", async () => {
     await begin()
     const { certificate, key } = certificates().pair("server")

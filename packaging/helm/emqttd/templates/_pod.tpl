@@ -1,7 +1,6 @@
 {{/* The pod of a node, for the Deployment and the StatefulSet. */}}
 {{- define "emqttd.pod" -}}
 {{- $name := include "emqttd.name" . -}}
-{{- $image := .Values.image -}}
 {{- $secretKeys := compact (list (ternary "cluster-secret" "" .Values.cluster.enabled) (ternary "api-keys" "" .Values.serviceMonitor.enabled)) -}}
 metadata:
   labels:
@@ -35,26 +34,15 @@ spec:
           {{- include "emqttd.selector" $ | nindent 10 }}
     {{- end }}
   {{- end }}
+  {{- if eq .Values.store "move" }}
+  initContainers:
+    - name: move
+      args: [store, move]
+      {{- include "emqttd.container" . | nindent 6 }}
+  {{- end }}
   containers:
     - name: emqttd
-      {{- if $image.digest }}
-      image: {{ printf "%s@%s" $image.repository $image.digest | quote }}
-      {{- else }}
-      image: {{ printf "%s:%s" $image.repository ($image.tag | default .Chart.AppVersion) | quote }}
-      {{- end }}
-      imagePullPolicy: {{ $image.pullPolicy }}
-      {{- /* `kubectl describe` then shows why the broker did not start. */}}
-      terminationMessagePolicy: FallbackToLogsOnError
-      env:
-        {{- include "emqttd.variables" . | nindent 8 }}
-        {{- range $variable, $value := .Values.env }}
-        - name: {{ quote $variable }}
-          {{- if kindIs "string" $value }}
-          value: {{ include "emqttd.variableText" $value }}
-          {{- else }}
-          valueFrom: {{ toJson $value }}
-          {{- end }}
-        {{- end }}
+      {{- include "emqttd.container" . | nindent 6 }}
       ports:
         {{- range $listener, $port := include "emqttd.ports" . | fromYaml }}
         - { name: {{ quote $listener }}, containerPort: {{ $port }} }
@@ -72,26 +60,6 @@ spec:
       {{ $kind }}Probe:
         {{- toYaml $probe | nindent 8 }}
       {{- end }}
-      resources:
-        {{- toYaml .Values.resources | nindent 8 }}
-      securityContext:
-        {{- toYaml .Values.securityContext | nindent 8 }}
-      volumeMounts:
-        - { name: data, mountPath: /var/lib/emqttd }
-        - { name: tmp, mountPath: /tmp }
-        - { name: settings, mountPath: /etc/emqttd, readOnly: true }
-        {{- if $secretKeys }}
-        - { name: secret, mountPath: /run/emqttd, readOnly: true }
-        {{- end }}
-        {{- if .Values.tlsSecret }}
-        - { name: tls, mountPath: /run/tls, readOnly: true }
-        {{- end }}
-        {{- range $index, $secret := .Values.secretMounts }}
-        - { name: secret-{{ $index }}, mountPath: {{ printf "/run/secrets/%s" $secret | quote }}, readOnly: true }
-        {{- end }}
-        {{- with .Values.extraVolumeMounts }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
   volumes:
     {{- if eq .Values.store "postgres" }}
     - { name: data, emptyDir: {} }
@@ -120,6 +88,49 @@ spec:
     {{- with .Values.extraVolumes }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
+{{- end -}}
+
+{{/* What each container of the pod needs to run emqttd. */}}
+{{- define "emqttd.container" -}}
+{{- $image := .Values.image -}}
+{{- if $image.digest -}}
+image: {{ printf "%s@%s" $image.repository $image.digest | quote }}
+{{- else -}}
+image: {{ printf "%s:%s" $image.repository ($image.tag | default .Chart.AppVersion) | quote }}
+{{- end }}
+imagePullPolicy: {{ $image.pullPolicy }}
+{{- /* `kubectl describe` then shows why the broker did not start. */}}
+terminationMessagePolicy: FallbackToLogsOnError
+env:
+  {{- include "emqttd.variables" . | nindent 2 }}
+  {{- range $variable, $value := .Values.env }}
+  - name: {{ quote $variable }}
+    {{- if kindIs "string" $value }}
+    value: {{ include "emqttd.variableText" $value }}
+    {{- else }}
+    valueFrom: {{ toJson $value }}
+    {{- end }}
+  {{- end }}
+resources:
+  {{- toYaml .Values.resources | nindent 2 }}
+securityContext:
+  {{- toYaml .Values.securityContext | nindent 2 }}
+volumeMounts:
+  - { name: data, mountPath: /var/lib/emqttd }
+  - { name: tmp, mountPath: /tmp }
+  - { name: settings, mountPath: /etc/emqttd, readOnly: true }
+  {{- if or .Values.cluster.enabled .Values.serviceMonitor.enabled }}
+  - { name: secret, mountPath: /run/emqttd, readOnly: true }
+  {{- end }}
+  {{- if .Values.tlsSecret }}
+  - { name: tls, mountPath: /run/tls, readOnly: true }
+  {{- end }}
+  {{- range $index, $secret := .Values.secretMounts }}
+  - { name: secret-{{ $index }}, mountPath: {{ printf "/run/secrets/%s" $secret | quote }}, readOnly: true }
+  {{- end }}
+  {{- with .Values.extraVolumeMounts }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
 {{- end -}}
 
 {{/* The volume of a node with SQLite. */}}

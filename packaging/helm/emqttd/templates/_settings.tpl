@@ -15,7 +15,7 @@ node:
   shutdown_delay: {{ include "emqttd.shutdownDelay" . }}s
   shutdown_timeout: {{ int .Values.shutdown.timeoutSeconds }}s
 store:
-  engine: {{ .Values.store }}
+  engine: {{ eq .Values.store "sqlite" | ternary "sqlite" "postgres" }}
 http:
   enabled: true
   port: 18083
@@ -69,7 +69,7 @@ cluster:
 - name: EMQTTD_NODE__NAME
   value: emqttd@{{ include "emqttd.name" . }}-0
 {{- end }}
-{{- if eq .Values.store "postgres" }}
+{{- if ne .Values.store "sqlite" }}
 - name: EMQTTD_STORE__URL
   valueFrom:
     secretKeyRef:

@@ -7,13 +7,13 @@
 
 {{- $postgres := .Values.postgres -}}
 {{- $addresses := compact (list $postgres.url $postgres.existingSecret) | len -}}
-{{- if and (eq .Values.store "postgres") (ne $addresses 1) -}}
-  {{- fail "store=postgres needs either postgres.url or postgres.existingSecret." -}}
+{{- if and (ne .Values.store "sqlite") (ne $addresses 1) -}}
+  {{- fail (printf "store=%s needs either postgres.url or postgres.existingSecret." .Values.store) -}}
 {{- end -}}
-{{- if and (ne .Values.store "postgres") (gt $addresses 0) -}}
+{{- if and (eq .Values.store "sqlite") (gt $addresses 0) -}}
   {{- fail "postgres.url and postgres.existingSecret have no effect without store=postgres." -}}
 {{- end -}}
-{{- if and .Values.sqlite.existingClaim (or .Values.cluster.enabled (ne .Values.store "sqlite")) -}}
+{{- if and .Values.sqlite.existingClaim (or .Values.cluster.enabled (eq .Values.store "postgres")) -}}
   {{- fail "sqlite.existingClaim is only for one node with store=sqlite." -}}
 {{- end -}}
 

@@ -1,4 +1,4 @@
-{{- if and (not .Values.cluster.enabled) (eq .Values.store "sqlite") (not .Values.sqlite.existingClaim) }}
+{{- if and (not .Values.cluster.enabled) (ne .Values.store "postgres") (not .Values.sqlite.existingClaim) }}
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:

@@ -16,7 +16,7 @@ spec:
       {{- include "emqttd.selector" . | nindent 6 }}
   template:
     {{- include "emqttd.pod" . | nindent 4 }}
-  {{- if eq .Values.store "sqlite" }}
+  {{- if ne .Values.store "postgres" }}
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim

@@ -104,6 +104,14 @@ const findObstacle = Effect.fnUntraced(function* (connection: ClusterConnection)
     "Give all nodes the same user, with the CREATE privilege on the database"
 })
 
+/** Undefined until the first member has created the shared tables. */
+export const readDatabaseId = Effect.fnUntraced(function* (location: ClusterLocation) {
+  const connection = yield* ClusterConnection.open(yield* clusterAddress(location))
+  if (!(yield* canRead(connection, connection.schema, "cluster"))) return undefined
+  const [row] = yield* connection.query(`SELECT database_id FROM ${connection.schema}.cluster`)
+  return String(row?.["database_id"])
+}, Effect.scoped)
+
 /** Returns `url` with the schema of this member's store. It changes nothing in the database. */
 export const memberStoreUrl = Effect.fnUntraced(function* (location: ClusterLocation, node: string) {
   const connection = yield* ClusterConnection.open(yield* clusterAddress(location))
