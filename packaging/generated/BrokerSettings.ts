@@ -1663,9 +1663,9 @@ export interface BrokerSettings {
     readonly max_facts?: number | undefined
     /** While a member is absent, the node records which messages its sessions have received, in blocks of 256. Above this number it drops old blocks, and clients can later get duplicates. 1 to 10,000,000. */
     readonly max_receipt_blocks?: number | undefined
-    /** Messages stored for one node that does not respond, 1 to 10,000,000. They also need memory. */
+    /** Messages stored for one node that does not respond, 0 to 1,000,000,000; 0 = only outbox_size limits them. At most 100,000 of them, or 128 MiB, are also in memory. Without a store, all are in memory, and these are the default limits. */
     readonly outbox_messages?: number | undefined
-    /** The size of the messages stored for one node, "1MiB" to "64GiB". */
+    /** The size of the messages stored for one node, "0B" to "64GiB". "0B" = the outboxes share a quarter of the space that the store may use, but each gets at least 128 MiB and at most 64 GiB. */
     readonly outbox_size?: string | number | undefined
     /** The message to drop when the outbox is full: "drop_oldest" or "drop_newest". It is one for the subscription with the most messages there. Drops are counted and logged. */
     readonly outbox_when_full?: "drop_oldest" | "drop_newest" | undefined

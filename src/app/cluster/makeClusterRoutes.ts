@@ -242,7 +242,6 @@ export const outboxState = (store: RecordSource, { membership, routes }: Prepare
   const byKey = (take: (key: string) => void) => loader((key) => key, take)
   return {
     ...recordState(store, {
-      [outboxKind]: (row) => forwarder.restoreOutbox([row]) === 0,
       [positionKind]: ({ key, value }) => forwarder.restorePosition(key, value),
       [peerStoreKind]: ({ key, value }) => routes.parts.replaced.restore(key, value),
       [gapKind]: ({ key, value }) => routes.parts.gaps.restore(key, value),
@@ -254,7 +253,9 @@ export const outboxState = (store: RecordSource, { membership, routes }: Prepare
         routes.members.expectMember(key)
         membership.machines.setHost(key, Buffer.from(value.subarray(1)).toString())
         return true
-      }
+      },
+      // The records above name the subscriptions that share an outbox.
+      [outboxKind]: (row) => forwarder.restoreOutbox([row]) === 0
     }),
     size: Effect.sync(() => forwarder.pendingBytes)
   }

@@ -41,6 +41,7 @@ import { queueHandOvers } from "./handOver/queueHandOvers.ts"
 import { replicaHandOvers } from "./handOver/replicaHandOvers.ts"
 import { expectMembers, expectMembersOfPeers, outboxState } from "./makeClusterRoutes.ts"
 import { serveWorkers } from "./meetWorkers.ts"
+import { outboxDisk } from "./outboxDisk.ts"
 import { prepareStop } from "./prepareStop.ts"
 import { rememberMembers } from "./rememberMembers.ts"
 import { shareStreams } from "./shareStreams.ts"
@@ -92,6 +93,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
   })
   node.cluster.add(routeBarrier)
   routes.barrier.set(routeBarrier)
+  if (store.engine !== undefined) routes.forwarder.disk.set(yield* outboxDisk(store.engine, node, services))
   const outboxes = outboxState(store, prepared)
   yield* outboxes.restore
   if ((yield* RecoveryDetails) === undefined) yield* rememberMembers(prepared, services, store)

@@ -5,8 +5,9 @@
 import { getOrInsert } from "../../base/std/collections.ts"
 import { type BusPart, FrameKind, type Peer } from "../Bus.ts"
 import { BodyReader, BodyWriter } from "../frameBody.ts"
-import { type Entry, isAfter, type Position } from "./Entry.ts"
+import { isAfter, type Position } from "./Entry.ts"
 import type { ForwardContext, Forwarder } from "./Forwarder.ts"
+import type { Oldest } from "./Overflow.ts"
 
 export interface BacklogsOptions extends ForwardContext {
   readonly forwarder: Pick<Forwarder, "isClosed" | "known" | "pulled" | "reached">
@@ -23,7 +24,7 @@ const heardMillis = 1_000
 
 interface Sending {
   readonly since: number
-  oldest: Entry | undefined
+  oldest: Oldest | undefined
   progressAt: number
   isAnnounced: boolean
 }

@@ -7,12 +7,14 @@
 // message from the publisher's next connection could otherwise overtake one that was already acknowledged.
 import type { Buffer } from "node:buffer"
 import { sumOf } from "../../base/std/collections.ts"
+import { SetOnce } from "../../base/std/hooks.ts"
 import { invariant } from "../../base/std/invariant.ts"
 import { AckWait } from "../../broker/publish/AckWait.ts"
 import { type Forward, type MessageId, noSlack } from "../../broker/router/RemoteRoutes.ts"
 import type { Observers } from "../../metrics/Observers.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { TopicName, TopicTable } from "../../mqtt/TopicTable.ts"
+import type { RecordRow } from "../../store/Engine.ts"
 import type { Journal, Waiter } from "../../store/Journal.ts"
 import { type Bus, type BusPart, FrameKind, type MemberChange, type MembersListener, type Peer } from "../Bus.ts"
 import { BodyWriter } from "../frameBody.ts"
@@ -24,6 +26,7 @@ import { FirstPosition, type StoreId } from "./FirstPosition.ts"
 import { messagesOf, Progress, readMessages, readOffer, readPosition, writePosition } from "./forwardFrames.ts"
 import { type OutboxOwner, severalSubscriptions } from "./Outbox.ts"
 import { type NodeNames, outboxEntry, parseOutboxKey, positionKind, positionOf } from "./outboxRecords.ts"
+import type { StoredPage } from "./Overflow.ts"
 import { PacedAcks } from "./PacedAcks.ts"
 import { type OnDropped, PeerStream, type StreamCounts, type StreamLimits } from "./PeerStream.ts"
 import { Reception } from "./Reception.ts"
@@ -94,8 +97,17 @@ export interface ForwarderOptions extends ForwarderNeeds {
   readonly mayOpen: (peer: string, upMillis: number) => boolean
   /** This node is still working out what it has to send. */
   readonly isBusy: () => boolean
+  /** True while the messages for this peer are being copied for sessions that it has had. */
+  readonly isCopying?: (peer: string) => boolean
   /** Called when no peer's messages are held back any more. */
   readonly onOpen: () => void
+}
+
+export interface OutboxDisk {
+  /** The bytes that all outboxes together may have. */
+  readonly shareBytes: () => number
+  /** Calls `done` in a turn of the cluster. A read that fails is repeated. */
+  readonly read: (peer: string, page: StoredPage, done: (rows: ReadonlyArray<RecordRow>) => void) => void
 }
 
 /** The largest number of positions that are kept for peers that are gone. Membership limits the number of streams. */
@@ -114,6 +126,8 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
   ]
   /** The peers that send only what this node asks for (BacklogMerge.ts). */
   readonly pulled = new Set<string>()
+  /** Without it, an outbox has only what fits into memory. */
+  readonly disk = new SetOnce<OutboxDisk>()
   private readonly options: ForwarderOptions
   private readonly bus: Bus
   private readonly journal: Journal
@@ -199,12 +213,39 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
         onDropped,
         onLoss,
         onRoom,
-        subscriptionsOf: this.subscriptionsOf.bind(this)
+        subscriptionsOf: this.subscriptionsOf.bind(this),
+        diskBytes: this.diskBytes.bind(this),
+        readPage: this.readPage.bind(this)
       }
       stream = new PeerStream(peer, bus.self.epoch, this.journal, limits, counts, owner)
       this.streams.set(peer, stream)
     }
     return stream
+  }
+
+  /** An outbox may have what the others leave, and at least as much as each other long one. */
+  private diskBytes(peer: string): number | undefined {
+    const shareBytes = this.disk.value?.shareBytes()
+    if (shareBytes === undefined) return undefined
+    const others = [...this.streams.values()].filter((stream) => stream.peer !== peer && stream.hasOverflow)
+    return Math.max(shareBytes - sumOf(others, ({ byteSize }) => byteSize), shareBytes / (others.length + 1))
+  }
+
+  /** The start has reported the rows that are damaged. */
+  private readPage(peer: string, page: StoredPage, done: (entries: Array<Entry>) => void): void {
+    const { names, topics } = this.options
+    this.disk.value?.read(peer, page, (rows) => {
+      done(rows.flatMap(({ key, value }) => {
+        const parsed = parseOutboxKey(key)
+        return (parsed?.peer === peer ? outboxEntry(parsed.position, value, topics, 0, names) : undefined) ?? []
+      }))
+      this.wake()
+    })
+  }
+
+  /** Copying a long outbox takes longer than a new link stays closed. */
+  private isBeingCopied(peer: string): boolean {
+    return this.streams.get(peer)?.hasOverflow === true && this.options.isCopying?.(peer) === true
   }
 
   private subscriptionsOf(peer: string, entry: Entry): string {
@@ -277,13 +318,12 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     this.held = []
     this.options.onOpen()
     for (const { peer, run } of held) this.stream(peer).whenSent(run)
-    for (const name of this.dropsDue) this.drop(name)
-    this.dropsDue.clear()
+    for (const name of this.dropsDue) if (!this.isBeingCopied(name) && this.dropsDue.delete(name)) this.drop(name)
   }
 
   /** Sessions of a node that has left may have moved to a node that this node does not know yet. */
   private dropWhenOpen(name: string): void {
-    if (this.isClosed) this.dropsDue.add(name)
+    if (this.isClosed || this.isBeingCopied(name)) this.dropsDue.add(name)
     else this.drop(name)
   }
 
@@ -316,7 +356,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     const replaced = this.options.replaced()
     if (this.opening || this.held.length > 0 || this.dropsDue.size > 0) this.open(now)
     for (const stream of this.streams.values()) {
-      const isClosed = this.closed.has(stream.peer) || replaced.holds(stream.peer)
+      const isClosed = this.closed.has(stream.peer) || replaced.holds(stream.peer) || this.isBeingCopied(stream.peer)
       if (stream.pump(this.bus, this.writer, now, isClosed)) this.journal.wait(this)
     }
     for (const reception of this.receptions.values()) {

@@ -41,10 +41,13 @@ interface Job {
   /** Nodes where the sessions were. */
   readonly sources: Array<string>
   source: string | undefined
+  /** The entries of `source` that are left to check. Later ones have gone to the sessions' present node anyway. */
   from: Position
+  until: Position
   readonly copies: Array<{ readonly entry: Entry; readonly isStored: boolean }>
   /** The copies whose originals do not wait for a commit. Only these copies may be sent before they are stored. */
   readonly sendable: Set<Entry>
+  hasCopied: boolean
   readonly targets: Map<string, ReadonlyArray<Target>>
 }
 
@@ -89,6 +92,11 @@ export class GapFiller implements BusPart, MembersListener {
     return (this.pending.size > 0 || this.jobs.size > 0) && this.options.now() - this.busySince < busyAtMost
   }
 
+  /** True while the messages that are kept for this peer still have to be checked. */
+  isReading(peer: string): boolean {
+    return [...this.jobs.values()].some(({ source, sources }) => source === peer || sources.includes(peer))
+  }
+
   private isFilling(peer: string): boolean {
     return this.pending.has(peer) || this.jobs.has(peer)
   }
@@ -121,8 +129,8 @@ export class GapFiller implements BusPart, MembersListener {
     }
     for (const job of this.jobs.values()) {
       if (!this.isReady(job.node)) continue
-      if (this.step(job)) this.finish(job)
-      else this.options.forwarder.wake()
+      if (job.source === undefined && job.sources.length === 0) this.finish(job)
+      else this.step(job)
     }
   }
 
@@ -148,24 +156,31 @@ export class GapFiller implements BusPart, MembersListener {
       sources: [...sources],
       source: undefined,
       from: nowhere,
+      until: nowhere,
       copies: [],
       sendable: new Set(),
+      hasCopied: false,
       targets: new Map()
     }
   }
 
-  /** Returns true when all entries were checked. */
-  private step(job: Job): boolean {
-    const { forwarder } = this.options
-    job.source ??= job.sources.pop()
-    if (job.source === undefined) return true
-    const entries = forwarder.known(job.source)?.entriesAfter(job.from, entriesAtATime) ?? []
-    for (const entry of entries) this.copy(job, job.source, entry)
-    // After a slice that is not full, the next source is read from its beginning.
-    const last = entries[entriesAtATime - 1]
-    job.from = last === undefined ? nowhere : { epoch: last.epoch, sequence: last.sequence }
-    if (last === undefined) job.source = undefined
-    return false
+  private step(job: Job): void {
+    const { forwarder, journal } = this.options
+    const isNext = job.source === undefined
+    const source = job.source ??= job.sources.pop() ?? ""
+    const stream = forwarder.known(source)
+    if (isNext) [job.from, job.until] = [nowhere, stream?.last ?? nowhere]
+    const isLong = stream?.hasOverflow === true
+    if (isLong && journal.admission.isFull) return
+    const entries = stream === undefined ? [] : stream.readAfter(job.from, entriesAtATime)
+    if (entries === undefined) return
+    for (const entry of entries) this.copy(job, source, entry)
+    const { epoch, sequence } = entries.at(-1) ?? job.until
+    job.from = { epoch, sequence }
+    if (!isAfter(job.until, job.from)) job.source = undefined
+    // The copies of a long outbox would not fit into memory together.
+    if (isLong) this.insert(job)
+    forwarder.wake()
   }
 
   private copy(job: Job, source: string, entry: Entry): void {
@@ -217,22 +232,29 @@ export class GapFiller implements BusPart, MembersListener {
     })
   }
 
-  private finish(job: Job): void {
-    const { bus, counts, forwarder, journal, now } = this.options
-    const { copies, gaps, node, sendable } = job
-    this.jobs.delete(node)
-    copies.sort(({ entry: one }, { entry: other }) => isAfter(one, other) ? 1 : -1)
+  private insert(job: Job): void {
+    const { bus, counts, forwarder, now } = this.options
+    const { node, sendable } = job
+    const copies = job.copies.splice(0).sort(({ entry: one }, { entry: other }) => isAfter(one, other) ? 1 : -1)
+    if (copies.length === 0) return
     for (const { entry } of copies) counts.forward_filled_total += entry.count
-    if (copies.length > 0) {
-      const stream = forwarder.stream(node)
-      stream.insert(copies, () => forwarder.nextSequence())
-      sendEarly(bus, node, overtakenCopies(stream.unsent).filter((copy) => sendable.has(copy)), now())
-    }
+    const stream = forwarder.stream(node)
+    stream.insert(copies, () => forwarder.nextSequence())
+    sendEarly(bus, node, overtakenCopies(stream.unsent).filter((copy) => sendable.has(copy)), now())
+    sendable.clear()
+    job.hasCopied = true
+  }
+
+  private finish(job: Job): void {
+    const { bus, forwarder, journal } = this.options
+    const { gaps, node } = job
+    this.jobs.delete(node)
+    this.insert(job)
     const filled = this.filledBy(node)
     // This node never reports a gap to itself twice.
     for (const { id } of node === bus.self.name ? [] : gaps) {
       filled.set(id, true)
-      if (copies.length > 0) journal.putRecord(filledKind, `${node}\n${id}`, new Uint8Array(1))
+      if (job.hasCopied) journal.putRecord(filledKind, `${node}\n${id}`, new Uint8Array(1))
     }
     this.say(node, gaps.map(({ id }) => id))
     forwarder.wake()

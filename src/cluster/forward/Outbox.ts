@@ -1,4 +1,5 @@
-// The account of one PeerStream: how much it keeps, and which entries have to go when that is too much. Plain code.
+// The account of one PeerStream: how much it keeps in memory, and which entries have to go when that is too much. With a
+// store, later entries wait on disk instead (Overflow.ts). Plain code.
 // While the outbox is less than half full, it only adds and subtracts. So it costs linked nodes nothing.
 import { BinaryHeap } from "../../base/std/BinaryHeap.ts"
 import { invariant } from "../../base/std/invariant.ts"
@@ -18,6 +19,10 @@ export interface OutboxOwner {
   onRoom(peer: string, losses: OutboxDrops): void
 }
 
+/** An outbox has at most this much in memory. Without a store, this is its default limit. */
+const memoryMessages = 100_000
+const memoryBytes = 128 * 1024 * 1024
+
 /** Losses are counted and reported under this many names. All others count as `otherSubscriptions`. */
 const maxNamed = 10
 const otherSubscriptions = "(others)"
@@ -30,24 +35,48 @@ export class Outbox {
   private losses = new Map<string, number>()
   private readonly peer: string
   private readonly limits: OutboxLimits
+  private readonly room: Room
   private readonly owner: OutboxOwner
 
-  constructor(peer: string, limits: OutboxLimits, owner: OutboxOwner) {
+  constructor(peer: string, limits: OutboxLimits, owner: OutboxOwner, hasStore: boolean) {
     this.peer = peer
     this.limits = limits
+    const roomOf = (limit: number, memory: number) => hasStore ? Math.min(limit || memory, memory) : limit || memory
+    this.room = {
+      messages: roomOf(limits.outboxMessages, memoryMessages),
+      bytes: roomOf(limits.outboxBytes, memoryBytes)
+    }
     this.owner = owner
   }
 
   get isHalfFull(): boolean {
-    return this.messages * 2 >= this.limits.outboxMessages || this.bytes * 2 >= this.limits.outboxBytes
+    return this.messages * 2 >= this.room.messages || this.bytes * 2 >= this.room.bytes
   }
 
   get isNearlyFull(): boolean {
-    return this.messages * 4 >= this.limits.outboxMessages * 3 || this.bytes * 4 >= this.limits.outboxBytes * 3
+    return this.messages * 4 >= this.room.messages * 3 || this.bytes * 4 >= this.room.bytes * 3
   }
 
   get isOverfull(): boolean {
-    return this.messages > this.limits.outboxMessages || this.bytes > this.limits.outboxBytes
+    return this.messages > this.room.messages || this.bytes > this.room.bytes
+  }
+
+  hasRoomFor({ bytes, count }: Entry): boolean {
+    return this.messages + count <= this.room.messages && this.bytes + bytes <= this.room.bytes
+  }
+
+  /** Unlike `isOverfull`, this ignores the settings, which may have been lowered since the entries were stored. */
+  get fillsMemory(): boolean {
+    return this.messages >= memoryMessages || this.bytes >= memoryBytes
+  }
+
+  /** How full the outbox would be with this much more. 1 is its limit. `diskBytes` is its share of the disk. */
+  fillWith(messages: number, bytes: number, diskBytes: number): number {
+    const { outboxBytes, outboxMessages } = this.limits
+    return Math.max(
+      (this.messages + messages) / (outboxMessages || Infinity),
+      (this.bytes + bytes) / (outboxBytes || Math.max(memoryBytes, diskBytes))
+    )
   }
 
   get hasShares(): boolean {
@@ -67,8 +96,7 @@ export class Outbox {
 
   /** Puts the next entry of the stream into its share. */
   assign(entry: Entry): void {
-    const { outboxBytes: bytes, outboxMessages: messages, outboxWhenFull } = this.limits
-    this.shares ??= new OutboxShares({ messages, bytes }, outboxWhenFull)
+    this.shares ??= new OutboxShares(this.room, this.limits.outboxWhenFull)
     this.shares.add(entry, this.owner.subscriptionsOf(this.peer, entry))
   }
 
@@ -81,19 +109,32 @@ export class Outbox {
    * "drop_oldest", the `newest` entry may exceed the size of the outbox, so that a very large message still arrives.
    */
   nextLoss(newest: Entry | undefined): Entry | undefined {
-    const { outboxBytes, outboxMessages, outboxWhenFull } = this.limits
+    const { limits: { outboxWhenFull }, room } = this
     if (!this.isOverfull) return undefined
-    const measure = this.messages > outboxMessages ? "messages" : "bytes"
+    const measure = this.messages > room.messages ? "messages" : "bytes"
     const loser = this.shares?.loser(measure)
     if (loser === undefined) return undefined
     const { entry, name } = loser
     const isSpared = entry === newest && outboxWhenFull === "drop_oldest" && measure === "bytes"
-    if (isSpared && this.bytes - entry.bytes <= outboxBytes) return undefined
-    this.noteLoss(this.losses.has(name) || this.losses.size < maxNamed ? name : otherSubscriptions, entry.count)
+    if (isSpared && this.bytes - entry.bytes <= room.bytes) return undefined
+    this.noteLoss(name, entry.count)
     return entry
   }
 
-  private noteLoss(name: string, messages: number): void {
+  /** All entries must be in their shares. */
+  get largestShare(): string | undefined {
+    return this.shares?.loser("bytes")?.name
+  }
+
+  /** Like `nextLoss`, for an outbox that is full on disk. Undefined: these subscriptions have no entry in memory. */
+  nextLossOf(name: string): Entry | undefined {
+    const entry = this.shares?.nextOf(name)
+    if (entry !== undefined) this.noteLoss(name, entry.count)
+    return entry
+  }
+
+  noteLoss(subscriptions: string, messages: number): void {
+    const name = this.losses.has(subscriptions) || this.losses.size < maxNamed ? subscriptions : otherSubscriptions
     const before = this.losses.get(name) ?? 0
     this.losses.set(name, before + messages)
     if (before === 0) this.owner.onLoss(this.peer, name)
@@ -192,6 +233,10 @@ export class OutboxShares {
     const share = this.rankings[measure].first
     const entry = share?.next(this.policy)
     return share === undefined || entry === undefined ? undefined : { entry, name: share.name }
+  }
+
+  nextOf(name: string): Entry | undefined {
+    return this.byName.get(name)?.next(this.policy)
   }
 
   private rank(share: Share): void {

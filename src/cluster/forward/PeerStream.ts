@@ -1,10 +1,11 @@
 // The messages for one peer (store and forward). They are sent in order, kept until the peer acknowledges them, and
-// sent again after a reconnect. Plain code, owned by the Forwarder.
+// sent again after a reconnect. Those that do not fit into memory wait in the Overflow. Plain code, owned by the
+// Forwarder.
 // Invariants: memory and disk share one queue in the order of publishing, so nothing changes its order; a message
 // leaves the disk only when the peer has it, or when it is dropped and counted.
 import { Buffer } from "node:buffer"
 import { invariant } from "../../base/std/invariant.ts"
-import { firstIndex } from "../../base/std/SortedMap.ts"
+import { firstIndex, firstWhere } from "../../base/std/SortedMap.ts"
 import { AckWait } from "../../broker/publish/AckWait.ts"
 import { Forward, noSlack, RouteLevel } from "../../broker/router/RemoteRoutes.ts"
 import type { LossReason } from "../../metrics/DeliveryTracker.ts"
@@ -30,6 +31,7 @@ import {
 import { beginMessages, frameBytes, type Page, type Progress, writeRun, writeSlack } from "./forwardFrames.ts"
 import { Outbox, type OutboxLimits, type OutboxOwner } from "./Outbox.ts"
 import { type NodeNames, outboxKey, outboxKind, outboxValue } from "./outboxRecords.ts"
+import { type Oldest, Overflow, type OverflowOwner } from "./Overflow.ts"
 import { Overtaking } from "./Overtaking.ts"
 
 export interface StreamLimits extends OutboxLimits {
@@ -64,7 +66,9 @@ const lossReasons: Readonly<Record<RunDrop, LossReason>> = {
 /** Messages under `$SYS` are only counted. */
 export type OnDropped = (peer: string, drop: ForwardDrop, messages: number) => void
 
-export interface StreamOwner extends OutboxOwner {
+export interface StreamOwner extends OutboxOwner, OverflowOwner {
+  /** The share of the disk for the outbox of this peer. Undefined if this node has no store. */
+  diskBytes(peer: string): number | undefined
   /** Gives a message of shared groups to members on other nodes. Returns what to wait for. */
   giveBack(message: Message, groups: ReadonlyArray<string>, peer: string): Forward | null
   /** Reads the hybrid clock. */
@@ -86,6 +90,10 @@ const assignedPerTick = 5_000
 const brokenLinkMillis = 200
 /** A peer that acknowledges nothing for this long while messages wait may be frozen. It counts as away too. */
 const silentMillis = 300
+/** Publishers wait for a linked peer whose overflow has grown by this much. */
+const maxGrowthBytes = 16 * 1024 * 1024
+/** While the messages of a flood are only on disk, those of other subscriptions may fill an outbox up to this. */
+const maxFill = 9 / 8
 
 export class PeerStream {
   readonly peer: string
@@ -123,6 +131,15 @@ export class PeerStream {
    */
   private withdrawnIn = 0
   private readonly outbox: Outbox
+  private readonly overflow: Overflow
+  /** The smallest size of the overflow on this link. */
+  private leastOverflow = 0
+  /** The publishers that wait although their messages are in the overflow, because the peer falls behind. */
+  private readonly slowed: Array<{ readonly forward: Forward; readonly batch: number; readonly at: number }> = []
+  /** After `renumber`, the overflow stays in this epoch until it is empty. */
+  private formerEpoch: number | undefined
+  /** The last acknowledgement on this link. */
+  private acknowledged: Position = nowhere
   private readonly bestEffort: BestEffortRuns
   private readonly overtaking: Overtaking
   /** The peer has the entries up to this position, but its store stalls. Null: it acknowledges as usual. */
@@ -162,25 +179,36 @@ export class PeerStream {
     this.owner = owner
     this.bestEffort = new BestEffortRuns(counts, (count) => owner.onDropped(peer, "qos0", count))
     this.overtaking = new Overtaking(epoch, journal)
-    this.outbox = new Outbox(peer, limits, owner)
+    this.outbox = new Outbox(peer, limits, owner, journal.enabled)
+    this.overflow = new Overflow(peer, owner)
   }
 
   /** How many messages are kept for the peer. */
   get size(): number {
-    return this.outbox.messages
+    return this.outbox.messages + this.overflow.messages
   }
 
   get byteSize(): number {
-    return this.outbox.bytes
+    return this.outbox.bytes + this.overflow.bytes
   }
 
   get isHalfFull(): boolean {
-    return this.outbox.isHalfFull
+    return this.outbox.isHalfFull || this.hasOverflow
+  }
+
+  get hasOverflow(): boolean {
+    return this.overflow.messages > 0
+  }
+
+  /** The position of the last entry. */
+  get last(): Position | undefined {
+    const last = this.overflow.last ?? this.entries.at(-1)
+    return last && { epoch: last.epoch, sequence: last.sequence }
   }
 
   /** The first entry that the peer has not acknowledged. */
-  get oldest(): Entry | undefined {
-    return this.size === 0 ? undefined : this.entries[this.first]
+  get oldest(): Oldest | undefined {
+    return this.outbox.messages === 0 ? this.overflow.oldest : this.entries[this.first]
   }
 
   /** True if no entry up to this position is kept, and a crash would restore none. Asks for the commit. */
@@ -222,7 +250,9 @@ export class PeerStream {
     const { outbox } = this
     const isStored = storeFirst && this.journal.enabled
     // A run is dropped as a whole, whatever its topics are. So no run grows while the outbox may become full.
-    if (!isStored && this.next < this.entries.length && !outbox.isHalfFull && !outbox.hasShares) {
+    if (
+      !isStored && this.next < this.entries.length && !outbox.isHalfFull && !outbox.hasShares && this.overflow.isEmpty
+    ) {
       const last = this.entries[this.entries.length - 1]
       if (
         last !== undefined && last.level === level && last.storedIn === 0 && last.forward !== null &&
@@ -242,6 +272,7 @@ export class PeerStream {
     const entry = new Entry({ epoch: this.epoch, sequence }, message, target, level, now, waited, recipients)
     entry.slackMillis = slack.slackMillis
     entry.delayMillis = slack.delayMillis
+    if (this.overflows(entry)) return this.spill(entry, now) ? waited : null
     if (outbox.messages === 0) this.silentSince = now
     this.add(entry)
     if (outbox.isOverfull) this.makeRoom(entry)
@@ -255,7 +286,8 @@ export class PeerStream {
 
   /** Takes an entry from the disk at the start, in order. */
   restore(entry: Entry): void {
-    this.add(entry)
+    if (this.overflow.isEmpty && !this.outbox.fillsMemory) this.add(entry)
+    else this.overflow.append(entry)
     this.kept = this.secured = this.entries.length
     // New entries come after this one, even if the clock was set back.
     if (entry.epoch >= this.epoch) this.epoch = entry.epoch + 1
@@ -271,7 +303,16 @@ export class PeerStream {
     return this.entries.slice(this.next).filter(isKept)
   }
 
-  /** Returns at most `most` entries after this position. Some of them may be gone. */
+  /**
+   * Like `entriesAfter`, but it goes on with the overflow. Only the end has no entries. Undefined: they are being read,
+   * and the forwarder is woken afterwards.
+   */
+  readAfter(position: Position, most: number): ReadonlyArray<Entry> | undefined {
+    const entries = this.entriesAfter(position, most)
+    return entries.length > 0 ? entries : this.overflow.entriesAfter(position, most)
+  }
+
+  /** Returns at most `most` entries in memory after this position. Some of them may be gone. */
   entriesAfter(position: Position, most: number): ReadonlyArray<Entry> {
     const { entries, first } = this
     const low = first + firstIndex(entries.length - first, (at) => isAfter(entries[first + at] ?? nowhere, position))
@@ -281,28 +322,34 @@ export class PeerStream {
   /**
    * Inserts copies of entries that are kept for another peer, in the order of their positions. If this peer is already
    * past a position, the entry goes to the end with a new one. Entries with `isStored` are written to disk in the
-   * current batch.
+   * current batch. Copies that do not fit into memory go to the end too.
    */
   insert(
     copies: ReadonlyArray<{ readonly entry: Entry; readonly isStored: boolean }>,
     nextSequence: () => number
   ): void {
     const taken = copies.map(({ entry }) => entry)
+    if (taken[0] !== undefined && this.overflows(taken[0])) {
+      for (const entry of taken) this.spill(this.moveToEnd(entry, nextSequence), entry.at)
+      return
+    }
     for (const { bytes, count } of taken) this.outbox.add(count, bytes)
     const { entries, late } = mergeCopies(taken, this.entries.slice(this.next), this.reached, this.epoch)
-    for (const entry of late) {
-      this.sequence = nextSequence()
-      entry.moveTo({ epoch: this.epoch, sequence: this.sequence })
-      // Each message of the run needs a sequence number of its own.
-      for (let more = entry.count; more > 1; more--) this.sequence = nextSequence()
-      entries.push(entry)
-    }
+    for (const entry of late) entries.push(this.moveToEnd(entry, nextSequence))
     this.entries = [...this.entries.slice(0, this.next), ...entries]
     this.secured = Math.min(this.secured, this.next)
     this.kept = Math.min(this.kept, this.next)
     this.forgetShares()
-    if (this.outbox.isOverfull) this.makeRoom(undefined)
+    if (this.outbox.isOverfull && this.fillWith(0, 0) > 1) this.makeRoom(undefined)
     for (const { entry, isStored } of copies) if (isStored && this.journal.enabled && !entry.isGone) this.store(entry)
+  }
+
+  private moveToEnd(entry: Entry, nextSequence: () => number): Entry {
+    this.sequence = nextSequence()
+    entry.moveTo({ epoch: this.epoch, sequence: this.sequence })
+    // Each message of the run needs a sequence number of its own.
+    for (let more = entry.count; more > 1; more--) this.sequence = nextSequence()
+    return entry
   }
 
   /** A message with a receipt has its own buffer, so it is alone in its run. */
@@ -324,14 +371,15 @@ export class PeerStream {
 
   /** Calls `run` when all current entries have been sent. If the link breaks first, `run` is not called. */
   whenSent(run: () => void): void {
-    const last = this.entries[this.entries.length - 1]
-    if (last === undefined || (this.ready && !this.isPulled && this.next >= this.entries.length)) return run()
-    this.barriers.push({ after: { epoch: last.epoch, sequence: last.sequence }, run })
+    const { last } = this
+    const isSent = this.ready && !this.isPulled && this.next >= this.entries.length && !this.hasOverflow
+    if (last === undefined || isSent) return run()
+    this.barriers.push({ after: last, run })
   }
 
   private passBarriers(): void {
     for (let barrier = this.barriers[0]; barrier !== undefined; barrier = this.barriers[0]) {
-      const next = this.entries[this.next]
+      const next = this.entries[this.next] ?? this.overflow.oldest
       if (next !== undefined && !isAfter(next, barrier.after)) return
       this.barriers.shift()
       barrier.run()
@@ -346,6 +394,7 @@ export class PeerStream {
     this.pull = undefined
     this.ready = false
     this.heldUpTo = null
+    this.acknowledged = nowhere
     this.overtaking.isAsking = false
     this.brokenSince = Math.min(this.brokenSince, now)
     this.next = this.first
@@ -362,9 +411,14 @@ export class PeerStream {
     this.brokenSince = Infinity
     this.reached = position
     this.next = this.first
+    this.leastOverflow = this.overflow.bytes
+    this.skipReached()
+  }
+
+  private skipReached(): void {
     while (this.next < this.entries.length) {
       const entry = this.entries[this.next]
-      if (entry === undefined || isAfter(entry, position)) break
+      if (entry === undefined || isAfter(entry, this.reached)) break
       this.next++
     }
   }
@@ -386,15 +440,20 @@ export class PeerStream {
     this.epoch = epoch
     for (let index = this.first; index < this.entries.length; index++) {
       const entry = this.entries[index]
-      if (entry === undefined || entry.epoch !== former) continue
-      const isStored = entry.isStored && !entry.isGone
-      if (isStored) this.journal.deleteRecord(outboxKind, outboxKey(this.peer, entry))
-      entry.epoch = epoch
-      if (isStored) this.store(entry)
+      if (entry?.epoch === former) this.moveToEpoch(entry)
     }
+    if (!this.overflow.isEmpty) this.formerEpoch ??= former
+  }
+
+  private moveToEpoch(entry: Entry): void {
+    const isStored = entry.isStored && !entry.isGone
+    if (isStored) this.journal.deleteRecord(outboxKind, outboxKey(this.peer, entry))
+    entry.epoch = this.epoch
+    if (isStored) this.store(entry)
   }
 
   onAck(position: Position): void {
+    this.acknowledged = position
     while (this.first < this.entries.length) {
       const entry = this.entries[this.first]
       if (entry === undefined || isAfter(entry, position)) break
@@ -402,7 +461,7 @@ export class PeerStream {
       this.shift()
     }
     if (this.heldUpTo !== null && !isAfter(this.heldUpTo, position)) this.heldUpTo = null
-    this.outbox.reportRoom()
+    if (!this.hasOverflow) this.outbox.reportRoom()
   }
 
   get isReady(): boolean {
@@ -414,6 +473,7 @@ export class PeerStream {
    */
   pump(bus: Bus, writer: BodyWriter, now: number, closed: boolean): boolean {
     invariant(this.first <= this.next && this.next <= this.entries.length, "a stream sends only entries that it keeps")
+    if (!this.overflow.isEmpty) this.refill()
     let waits = false
     if (this.ready && !closed) {
       while (this.next < this.entries.length && !waits) {
@@ -492,6 +552,7 @@ export class PeerStream {
     const page: Array<Page[number]> = []
     for (let bytes = 0; bytes < pageBytes; this.sentBefore(this.next + 1)) {
       const entry = this.entries[this.next]
+      if (entry === undefined && page.length === 0 && this.hasOverflow) return
       if (entry?.forward !== null) break
       if (this.mustWait(entry)) {
         if (page.length === 0) return
@@ -572,6 +633,7 @@ export class PeerStream {
   get refusesDurable(): boolean {
     const isStuck = !this.ready || this.heldUpTo !== null || this.mustWait(this.entries[this.next])
     return (this.journal.failing !== null && isStuck) ||
+      (!this.overflow.isEmpty && !this.journal.admission.takesMessages) ||
       (this.journal.admission.isOverQuota && (!this.ready || this.heldUpTo !== null)) ||
       (this.owner.stores.down.has(this.peer) && this.outbox.isHalfFull) ||
       (this.isPeerStalled && this.outbox.isNearlyFull)
@@ -605,14 +667,15 @@ export class PeerStream {
     const { outbox } = this
     if (!outbox.isHalfFull) this.forgetShares()
     else if (!this.ready) this.assignShares(assignedPerTick)
-    outbox.reportRoom()
+    if (!this.hasOverflow) outbox.reportRoom()
     this.secureOverdue(now)
+    this.releaseSlowed(now)
   }
 
   /** Acknowledges publishers that have waited too long, after their messages are on disk. */
   private secureOverdue(now: number): void {
     for (; this.kept < this.entries.length; this.kept++) this.entries[this.kept]?.detach()
-    if (this.size > 0) this.silentSince = Math.min(this.silentSince, now)
+    if (this.outbox.messages > 0) this.silentSince = Math.min(this.silentSince, now)
     const deadline = now - this.limits.forwardTimeoutMillis
     const isAway = this.isAway(now)
     const heldUpTo = this.outbox.isHalfFull ? nowhere : this.heldUpTo ?? nowhere
@@ -627,30 +690,36 @@ export class PeerStream {
   down(now: number): void {
     this.isDown = true
     const lost = this.takeAll()
-    // This node does not know whether it had sent an entry before its restart.
-    const mayBeSent = ({ message, storedIn }: Entry) => message.qos === 2 && storedIn < 0
-    const stays = (entry: Entry) => entry.isOwed && (!this.returns(entry) || mayBeSent(entry))
-    this.entries = lost.filter(stays)
+    this.entries = lost.filter((entry) => this.outlastsPeer(entry))
     // All go into one batch, so that a crash cannot keep the later ones and lose the earlier ones.
     this.secureOverdue(now)
-    for (const entry of lost.filter((one) => !stays(one))) {
-      if (this.returns(entry)) this.giveBack(entry)
-      else {
-        this.counts.forward_dropped_dead_total += entry.count
-        this.report("dead", entry, entry.count)
-        this.release(entry)
-      }
-    }
+    for (const entry of lost.filter((one) => !this.outlastsPeer(one))) this.giveUp(entry)
+  }
+
+  private outlastsPeer(entry: Entry): boolean {
+    // This node does not know whether it had sent an entry before its restart.
+    const mayBeSent = entry.message.qos === 2 && entry.storedIn < 0
+    return entry.isOwed && (!this.returns(entry) || mayBeSent)
+  }
+
+  private giveUp(entry: Entry): void {
+    if (this.returns(entry)) return this.giveBack(entry)
+    this.counts.forward_dropped_dead_total += entry.count
+    this.report("dead", entry, entry.count)
+    this.release(entry)
   }
 
   /** The peer will never come back. Messages of shared groups go to other members, and all others are dropped. */
   drop(): void {
     const lost = this.takeAll()
     this.bestEffort.forget()
-    for (const entry of lost) {
-      if (this.returns(entry)) this.giveBack(entry)
-      else this.withdraw(entry)
-    }
+    this.overflow.makeVoid()
+    for (const entry of lost) this.abandon(entry)
+  }
+
+  private abandon(entry: Entry): void {
+    if (this.returns(entry)) this.giveBack(entry)
+    else this.withdraw(entry)
   }
 
   /** Empties the queue. The outbox still counts the entries. */
@@ -748,6 +817,99 @@ export class PeerStream {
     return repeatableUntil === journal.batch ? journal.announce(true) : repeatableUntil
   }
 
+  // --- the overflow ------------------------------------------------------------------------------------------------
+
+  /** How full the outbox would be with this much more. Infinity without a store. */
+  private fillWith(messages: number, bytes: number): number {
+    const { outbox, overflow, owner, peer } = this
+    const diskBytes = owner.diskBytes(peer)
+    if (diskBytes === undefined) return Infinity
+    return outbox.fillWith(overflow.messages + messages, overflow.bytes + bytes, diskBytes)
+  }
+
+  private overflows(entry: Entry): boolean {
+    return !this.overflow.isEmpty || (!this.outbox.hasRoomFor(entry) && this.fillWith(entry.count, entry.bytes) <= 1)
+  }
+
+  /** Stores a new entry in the overflow. Returns false if it is dropped and counted. */
+  private spill(entry: Entry, now: number): boolean {
+    const { forward } = entry
+    entry.forward = null
+    if (!this.makeRoomOnDisk(entry)) {
+      this.counts.forward_dropped_full_total += entry.count
+      this.report("full", entry, entry.count)
+      forward?.settle()
+      return false
+    }
+    // A crash must not keep this entry, and lose earlier ones.
+    for (const earlier of this.entries.slice(this.secured)) if (earlier !== undefined) this.secure(earlier)
+    this.secured = this.entries.length
+    entry.epoch = this.formerEpoch ?? entry.epoch
+    this.owner.onSecured()
+    this.store(entry)
+    this.overflow.append(entry)
+    if (forward !== null && this.fallsBehind) this.slowed.push({ forward, batch: entry.storedIn, at: now })
+    else forward?.settle(entry.storedIn)
+    return true
+  }
+
+  private get fallsBehind(): boolean {
+    return this.ready && this.overflow.bytes > this.leastOverflow + maxGrowthBytes
+  }
+
+  private releaseSlowed(now: number): void {
+    const { slowed } = this
+    if (slowed.length === 0) return
+    const deadline = this.fallsBehind ? now - this.limits.forwardTimeoutMillis : Infinity
+    for (const { batch, forward } of slowed.splice(0, firstWhere(slowed, ({ at }) => at > deadline))) {
+      forward.settle(batch)
+    }
+  }
+
+  /** Moves pages from the overflow into memory, as far as that has room. */
+  private refill(): void {
+    const { journal, outbox, overflow } = this
+    while (overflow.beginsVoid ? !journal.admission.isFull : !outbox.isNearlyFull) {
+      const page = overflow.take()
+      if (page === undefined) break
+      for (const entry of page.entries) {
+        outbox.add(entry.count, entry.bytes)
+        if (entry.epoch === this.formerEpoch) this.moveToEpoch(entry)
+        if (page.isVoid) this.abandon(entry)
+        else if (this.isDown && !this.outlastsPeer(entry)) this.giveUp(entry)
+        else this.entries.push(entry)
+      }
+      this.leastOverflow = Math.min(this.leastOverflow, overflow.bytes)
+      // The peer may have got these entries before a restart of this node.
+      if (this.ready) this.skipReached()
+      this.onAck(this.acknowledged)
+    }
+    if (overflow.isEmpty) this.formerEpoch = undefined
+  }
+
+  /**
+   * The largest share gives way, as in memory. It loses entries that are in memory, or else the new one. A limit that has
+   * shrunk costs at most two bytes for each new one. Returns false if the new entry has to go.
+   */
+  private makeRoomOnDisk(entry: Entry): boolean {
+    const { limits, outbox, overflow, owner, peer } = this
+    const fill = () => this.fillWith(entry.count, entry.bytes)
+    if (fill() <= 1) return true
+    this.assignShares(Infinity)
+    const own = owner.subscriptionsOf(peer, entry)
+    const largest = (overflow.bytes > outbox.bytes ? overflow.largestShare : outbox.largestShare) ?? own
+    let freed = 0
+    while ((own !== largest || limits.outboxWhenFull === "drop_oldest") && freed < 2 * entry.bytes && fill() > 1) {
+      const loser = outbox.nextLossOf(largest)
+      if (loser === undefined) break
+      freed += loser.bytes
+      this.lose(loser)
+    }
+    if (freed >= entry.bytes || fill() <= (own === largest ? 1 : maxFill)) return true
+    outbox.noteLoss(own, entry.count)
+    return false
+  }
+
   // --- a full outbox -----------------------------------------------------------------------------------------------
 
   /** Drops entries until the others fit. `newest` has just been added. */
@@ -755,10 +917,14 @@ export class PeerStream {
     const { outbox } = this
     this.assignShares(Infinity)
     for (let entry = outbox.nextLoss(newest); entry !== undefined; entry = outbox.nextLoss(newest)) {
-      this.counts.forward_dropped_full_total += entry.count
-      this.report("full", entry, entry.count)
-      this.discard(entry)
+      this.lose(entry)
     }
+  }
+
+  private lose(entry: Entry): void {
+    this.counts.forward_dropped_full_total += entry.count
+    this.report("full", entry, entry.count)
+    this.discard(entry)
   }
 
   /** Takes an entry out of any position in the queue. It may change all indexes. */

@@ -101,7 +101,7 @@ export class Redelivery implements BusPart {
   /** Calls `done` when the journal has all copies. So a later deletion of the originals cannot overtake them. */
   replace(members: ReadonlyArray<string>, done: (lost: Lost) => void): void {
     const { forwarder } = this.options
-    const ends = members.map((member) => forwarder.stream(member).entriesAfter(nowhere, Infinity).at(-1) ?? nowhere)
+    const ends = members.map((member) => forwarder.stream(member).last ?? nowhere)
     const until = ends.reduce<Position>((last, end) => isAfter(end, last) ? end : last, nowhere)
     this.replacements.push({ ...newJob(members), replaced: { until, lost: new Map(), done } })
     forwarder.wake()
@@ -132,8 +132,7 @@ export class Redelivery implements BusPart {
   work(): void {
     if (this.jobs.size + this.replacements.length === 0 || this.isCongested) return
     const job = [...this.replacements, ...this.jobs.values()].find(({ isRead }) => !isRead)
-    if (job === undefined) return
-    this.step(job)
+    if (job === undefined || !this.step(job)) return
     if (job.isRead && job.replaced !== undefined) {
       this.replacements.shift()
       job.replaced.done(job.replaced.lost)
@@ -147,12 +146,22 @@ export class Redelivery implements BusPart {
     return [...bus.peers.keys()].some((peer) => forwarder.known(peer)?.isHalfFull === true && !isHeld(peer))
   }
 
-  private step(job: Job): void {
+  /** Returns false if it has to wait for the disk. */
+  private step(job: Job): boolean {
     const { forwarder, journal } = this.options
     const { delivered, replaced } = job
-    const next = [...delivered.keys()].flatMap((member) =>
-      forwarder.stream(member).entriesAfter(job.read, entriesAtATime).map((entry) => ({ member, entry }))
-    ).filter(({ entry }) => replaced === undefined || !isAfter(entry, replaced.until)).sort((one, other) =>
+    const read: Array<{ readonly member: string; readonly entry: Entry }> = []
+    // A later entry of one member must wait until the earlier ones of all members are read.
+    const ends = replaced === undefined ? [] : [replaced.until]
+    for (const member of delivered.keys()) {
+      const stream = forwarder.stream(member)
+      const entries = stream.readAfter(job.read, entriesAtATime)
+      if (entries === undefined || (stream.hasOverflow && journal.admission.isFull)) return false
+      const end = entries.at(-1)
+      if (end !== undefined && isAfter(stream.last ?? nowhere, end)) ends.push(end)
+      read.push(...entries.map((entry) => ({ member, entry })))
+    }
+    const next = read.filter(({ entry }) => !ends.some((end) => isAfter(entry, end))).sort((one, other) =>
       isAfter(one.entry, other.entry) ? 1 : -1
     )
     job.isRead = next.length === 0
@@ -169,6 +178,7 @@ export class Redelivery implements BusPart {
       replaced.lost.set(member, (replaced.lost.get(member) ?? 0) + lost)
     }
     job.batch = journal.barrier()
+    return true
   }
 
   /** The sessions of a node without a store are not durable. So their messages get no copies, and are only counted. */

@@ -103,6 +103,7 @@ export const makeRouteParts = (options: ClusterRoutesOptions, routing: Routing) 
     names: routes,
     mayOpen: (peer, upMillis) => members.mayOpen(peer, upMillis),
     isBusy: () => filler.isBusy,
+    isCopying: (peer) => filler.isReading(peer),
     onOpen: () => routes.release(),
     subscriptionsOn: (peer, topicName) => absent.subscriptionsOn(peer, topicName)
   })

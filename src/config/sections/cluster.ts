@@ -198,10 +198,12 @@ export const cluster = section({
     maxDedupBlocks: setting("max_receipt_blocks", "Maximum deduplication blocks", integer(1, 10_000_000), 100_000)`
       While a member is absent, the node records which messages its sessions have received, in blocks of 256. Above this
       number it drops old blocks, and clients can later get duplicates. {range}.`,
-    outboxMessages: setting("outbox_messages", "Maximum outbox messages", integer(1, 10_000_000), 100_000)`
-      Messages stored for one node that does not respond, {range}. They also need memory.`,
-    outboxBytes: setting("outbox_size", "Maximum outbox size", size("1MiB", "64GiB"), "128MiB")`
-      The size of the messages stored for one node, {range}.`,
+    outboxMessages: setting("outbox_messages", "Maximum outbox messages", integer(0, 1_000_000_000), 0)`
+      Messages stored for one node that does not respond, {range}; 0 = only outbox_size limits them. At most 100,000 of
+      them, or 128 MiB, are also in memory. Without a store, all are in memory, and these are the default limits.`,
+    outboxBytes: setting("outbox_size", "Maximum outbox size", size("0B", "64GiB"), "0B")`
+      The size of the messages stored for one node, {range}. "0B" = the outboxes share a quarter of the space that the
+      store may use, but each gets at least 128 MiB and at most 64 GiB.`,
     outboxWhenFull: setting(
       "outbox_when_full",
       "When the outbox is full",
@@ -214,6 +216,12 @@ export const cluster = section({
 })
 
 export type ClusterSettings = typeof cluster.defaults
+
+/** What the queue of a shared group takes beyond its own limit, in place of an outbox. */
+export const groupOutbox = ({ outboxBytes, outboxMessages }: ClusterSettings) => ({
+  messages: outboxMessages || 100_000,
+  bytes: outboxBytes || 128 * 1024 * 1024
+})
 
 /** If this is false, no part of the cluster is started. A lone node in a shared database may have stores to adopt. */
 export const isClustered = ({ discovery, listen, ownership, peers }: ClusterSettings): boolean =>

@@ -34,6 +34,8 @@ const deepCopy = (value: unknown): unknown =>
     ? Object.fromEntries(Object.entries(value).map(([key, one]) => [key, deepCopy(one)]))
     : value
 
+const isPageOfOutbox = (kind: string, after: string): boolean => kind === "cluster_outbox" && after !== ""
+
 export class Disk {
   /** Added to each access, in ms. */
   slowness = 0
@@ -76,7 +78,10 @@ export class Disk {
       readDeliveries: (session: number, after: number, limit: number) =>
         Effect.tap(content.engine.readDeliveries(session, after, limit), wait),
       readRecords: (kind: string, after: string, limit: number) =>
-        Effect.tap(content.engine.readRecords(kind, after, limit), /^(stream|delayed)/.test(kind) ? wait : Effect.void)
+        Effect.tap(
+          content.engine.readRecords(kind, after, limit),
+          /^(stream|delayed)/.test(kind) || isPageOfOutbox(kind, after) ? wait : Effect.void
+        )
     })
   }
 

@@ -1,8 +1,11 @@
 // Scripted runs in which a member is away while the others restart, join, or keep its messages. scenarios.ts plays them.
 import assert from "node:assert/strict"
+import { nowhere } from "../../../src/cluster/forward/Entry.ts"
+import { outboxKind } from "../../../src/cluster/forward/outboxRecords.ts"
 import { clusterStatus } from "../../../src/manage/cluster/handlers.ts"
 import type { Client } from "./Client.ts"
 import { Machine } from "./Machine.ts"
+import { scaleDown } from "./platform.ts"
 import type { Stage } from "./Stage.ts"
 import { sleeper } from "./visits.ts"
 
@@ -46,6 +49,43 @@ const statusOn = ({ broker }: Machine) => clusterStatus(broker, broker.clustered
 const membersOn = (machine: Machine) => statusOn(machine).members.map(({ name, status }) => `${name} ${status}`).join()
 const alertsOn = ({ broker }: Machine) =>
   Array.from(broker.services.log.alerts.active, ({ kind, subject }) => `${kind.name} ${subject}`)
+
+const numbered = (count: number, from = 0) => Array.from({ length: count }, (_, at) => `${from + at}`)
+const outboxOn = ({ broker }: Machine, { name }: Machine) => broker.clusteredNode.routes.forwarder.stream(name)
+const storedOn = ({ disk }: Machine) => disk.content.engine.records.get(outboxKind)?.size ?? 0
+
+/** c is dead, with a subscriber of "data". a keeps 200 messages for it, and a tenth of them in memory. */
+const withLongOutbox = async (stage: Stage): Promise<Client> => {
+  const { a, c } = stage
+  scaleDown("outboxes")
+  await configure(stage)
+  const client = await sleeper(stage, c, "sub0", "data")
+  c.kill()
+  await stage.world.advance(10_000)
+  await publish(stage, a, "data", numbered(200))
+  assert.deepEqual([outboxOn(a, c).size, storedOn(a)], [200, 200])
+  assert.equal(outboxOn(a, c).entriesAfter(nowhere, Infinity).length, 20)
+  return client
+}
+
+/** An outbox of 100 messages gets a flood, and a few messages of another subscription before and after it. */
+const flood = async (stage: Stage, policy: string) => {
+  const { a, c } = stage
+  scaleDown("outboxes")
+  await configure(stage, { "cluster.outbox_messages": 100, "cluster.outbox_when_full": policy })
+  const clients = [await sleeper(stage, c, "sub0", "data"), await sleeper(stage, c, "sub1", "rare")]
+  await stop(stage, c)
+  await publish(stage, a, "rare", numbered(3))
+  await publish(stage, a, "data", numbered(300))
+  await publish(stage, a, "rare", numbered(3, 3))
+  await start(stage, c)
+  for (const client of clients) await stage.visit(client, c, 3_000)
+  const [many, few] = clients.map(receivedBy)
+  assert.deepEqual(few, numbered(6))
+  assert.deepEqual([many.length, a.broker.counters.forward_dropped_full_total], [94, 206])
+  assert.ok(alertsOn(a).includes("outbox_full c"))
+  return many
+}
 
 export const absenceScenarios: Record<string, (stage: Stage) => Promise<void>> = {
   "absence: a restarted node knows the stopped members, and since when they are away": async (stage) => {
@@ -156,5 +196,91 @@ export const absenceScenarios: Record<string, (stage: Stage) => Promise<void>> =
     await start(stage, c)
     for (const one of [client, worker]) await stage.visit(one, c, 3_000)
     assert.deepEqual([client, worker].map(receivedBy), [["1", "2"], ["job"]])
+  },
+
+  "long outbox: it arrives in order after a restart, while new messages keep coming": async (stage) => {
+    const { a, c, world } = stage
+    const client = await withLongOutbox(stage)
+    await stage.restart(a)
+    assert.deepEqual([outboxOn(a, c).size, outboxOn(a, c).entriesAfter(nowhere, Infinity).length], [200, 20])
+    world.after(1_200, () => c.start())
+    world.after(4_000, () => client.connect(c.name))
+    await publish(stage, a, "data", numbered(600, 200))
+    assert.deepEqual([receivedBy(client), storedOn(a)], [numbered(800), 0])
+    // The last messages have not gone through the disk.
+    assert.ok(a.broker.counters.forward_stored_total < 400)
+  },
+
+  "long outbox: crashes of both nodes during its delivery lose and repeat nothing": async (stage) => {
+    const { a, c, world } = stage
+    const client = await withLongOutbox(stage)
+    c.disk.slowness = 40
+    c.start()
+    for (const [machine, left] of [[a, 150], [c, 70]] as const) {
+      while (outboxOn(a, c).size > left) await world.advance(5)
+      await stage.restart(machine)
+    }
+    await world.advance(10_000)
+    await stage.visit(client, c, 5_000)
+    assert.deepEqual([receivedBy(client), storedOn(a)], [numbered(200), 0])
+  },
+
+  "long outbox: a client that gets a new session gets all of it": async (stage) => {
+    const { a, b, c, world } = stage
+    const client = await withLongOutbox(stage)
+    await world.advance(30_000)
+    await stage.visit(client, b, 10_000)
+    assert.deepEqual([receivedBy(client), outboxOn(a, c).size], [numbered(200), 200])
+  },
+
+  "long outbox: a session that has moved during a split gets all of it, however slow the disk is": async (stage) => {
+    const { a, b, c, network, world } = stage
+    scaleDown("outboxes")
+    await configure(stage)
+    const client = await sleeper(stage, c, "sub0", "data")
+    const heal = network.cut([["a", "b"], ["b", "a"], ["a", "c"], ["c", "a"]])
+    await world.advance(15_000)
+    await publish(stage, a, "data", numbered(200))
+    await stage.visit(client, b, 3_000)
+    a.disk.slowness = 400
+    heal()
+    await world.advance(90_000)
+    assert.deepEqual([receivedBy(client), storedOn(a)], [numbered(200), 0])
+  },
+
+  "long outbox: a removal delivers all of it": async (stage) => {
+    const { a, b, c, world } = stage
+    await withLongOutbox(stage)
+    const other = Object.assign(stage.client("sub1"), { topicFilter: "data" })
+    other.terms = { cleanStart: true, isDurable: false }
+    await stage.visit(other, b)
+    world.after(0, () => a.broker.clusteredNode.routes.parts.redelivery.request([c.name]), a.process)
+    await world.advance(5_000)
+    await remove(stage, a, c)
+    assert.deepEqual([receivedBy(other), storedOn(a), a.broker.counters.forward_dropped_removed_total], [
+      numbered(200),
+      0,
+      0
+    ])
+  },
+
+  "long outbox: a removal counts and deletes all of it, also across a crash": async (stage) => {
+    const { a, b, c, world } = stage
+    await withLongOutbox(stage)
+    a.disk.slowness = 400
+    await remove(stage, b, c)
+    assert.ok(a.broker.counters.forward_dropped_removed_total === 200 && storedOn(a) > 0)
+    a.disk.slowness = 0
+    await stage.restart(a)
+    await world.advance(15_000)
+    assert.deepEqual([storedOn(a), membersOn(a)], [0, "a alive,b alive"])
+  },
+
+  "long outbox: a flood pushes out its own oldest messages": async (stage) => {
+    assert.deepEqual(await flood(stage, "drop_oldest"), numbered(94, 206))
+  },
+
+  "long outbox: with drop_newest, a flood loses its later messages": async (stage) => {
+    assert.ok((await flood(stage, "drop_newest")).every((payload) => Number(payload) < 97))
   }
 }

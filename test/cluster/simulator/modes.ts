@@ -31,7 +31,7 @@ export const loadNames = [
   "receipts"
 ] as const
 /** These run only if LOADS names them, because they break a promise. */
-export const extraLoadNames = ["lost-jobs"] as const
+export const extraLoadNames = ["overflow", "lost-jobs"] as const
 export type LoadName = (typeof loadNames | typeof extraLoadNames)[number]
 
 const failures = [

@@ -38,6 +38,12 @@ const pages = {
   "broker/session/move/Transfers.ts": { readoutBytes: 30_000 }
 }
 
+/** With the scale "outboxes", an outbox has 20 messages in memory, and the others in pages on disk. */
+const outboxes = {
+  "cluster/forward/Outbox.ts": { memoryMessages: 20 },
+  "cluster/forward/Overflow.ts": { pageRows: 4, readPages: 2, warmPages: 2 }
+}
+
 /** With the scale "times", a fault of 90 s outlasts each time-out. */
 const times = {
   "cluster/forward/Backlogs.ts": { longestMillis: 60_000 },
@@ -48,5 +54,5 @@ const times = {
 /** The settings of the scale "times". Each is longer than an ordinary fault. */
 export const shortTimeouts = { "cluster.restart_timeout": "40s", "cluster.forget_after": "70s" }
 
-export const scales = { batches, pages, times }
+export const scales = { batches, outboxes, pages, times }
 export type Scale = keyof typeof scales

@@ -8,6 +8,7 @@ import type { Timed, Timer } from "../../../base/otp/TimerWheel.ts"
 import { backoffMillis } from "../../../base/std/backoff.ts"
 import { sumOf } from "../../../base/std/collections.ts"
 import { leastCapacity } from "../../../config/sections/queue.ts"
+import { groupOutbox } from "../../../config/sections/cluster.ts"
 import { trackRefusal } from "../../../metrics/DeliveryTracker.ts"
 import { operatorForbids, raisedBeside } from "../../../metrics/generalAlerts.ts"
 import type { Message } from "../../../mqtt/Message.ts"
@@ -184,7 +185,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     const connected = others.count(key).connected > 0
     if (remote.connected && !connected) remote.leftAt = services.scheduler.now
     remote.connected = connected
-    const outbox = members.isEmpty ? Math.min(1, shares) * cluster.outboxMessages : 0
+    const outbox = members.isEmpty ? Math.min(1, shares) * groupOutbox(cluster).messages : 0
     const capacity = shares === 0
       ? 0
       : Math.round(Math.max(outbox, shares * capacityOf(services, remote, subQueues.main.load, false)))
@@ -264,7 +265,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   get isOverfull(): boolean {
     const { key, subQueues, members, others, services: { settings: { cluster, queue } } } = this
     const all = members.list.length + others.count(key).all
-    return subQueues.size >= Math.max(cluster.outboxMessages, all * leastCapacity(queue)) ||
+    return subQueues.size >= Math.max(groupOutbox(cluster).messages, all * leastCapacity(queue)) ||
       subQueues.bytes >= all * queue.maxBytes
   }
 

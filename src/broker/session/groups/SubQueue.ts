@@ -5,6 +5,7 @@
 // Invariant: a sub-queue has a row in the store from its first stored message to its end.
 import { baseCapacity } from "../../../config/sections/queue.ts"
 import { ruleZone } from "../../../config/sessionIds.ts"
+import { groupOutbox } from "../../../config/sections/cluster.ts"
 import type { Owner } from "../../../metrics/ledger/Owner.ts"
 import { Tally } from "../../../metrics/ledger/Tally.ts"
 import type { Message } from "../../../mqtt/Message.ts"
@@ -159,8 +160,8 @@ export class SubQueue implements Subscriber, Waiter {
       if (oldest === undefined) break
       outgoing.drop(oldest, "queue.capacity")
     }
-    const isBeyond = this.size >= 2 * members.sum("capacity", load) + cluster.outboxMessages ||
-      this.bytes >= 2 * members.sum("maxBytes", load) + cluster.outboxBytes
+    const isBeyond = this.size >= 2 * members.sum("capacity", load) + groupOutbox(cluster).messages ||
+      this.bytes >= 2 * members.sum("maxBytes", load) + groupOutbox(cluster).bytes
     if (!isBeyond) queue.liftLimits()
   }
 

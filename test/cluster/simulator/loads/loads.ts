@@ -22,6 +22,11 @@ const batches = ({ history, world }: Run): Load => {
   return {}
 }
 
+const overflow = (): Load => {
+  scaleDown("outboxes")
+  return {}
+}
+
 /** Shared groups get QoS 2 also in a run that loses a disk. */
 const lostJobs = (run: Run): Load => {
   run.hasQoS2ForGroups = true
@@ -41,5 +46,6 @@ export const loads = {
   streams,
   queues,
   receipts,
+  overflow,
   "lost-jobs": lostJobs
 }

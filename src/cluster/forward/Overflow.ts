@@ -1,0 +1,159 @@
+// The later part of a long outbox, which is only on disk. Its entries are ordinary records of the outbox. Memory has an
+// index of their pages, and the entries of a few pages. Plain code, owned by a PeerStream.
+// Invariant: each entry here comes after all entries that the stream has in memory.
+import { getOrInsert } from "../../base/std/collections.ts"
+import { firstWhere } from "../../base/std/SortedMap.ts"
+import { type Entry, isAfter, type Position } from "./Entry.ts"
+
+/** Enough of an entry to tell its place and age. */
+export type Oldest = Position & Pick<Entry, "at" | "receivedAt">
+
+export interface StoredPage {
+  readonly first: Oldest
+  last: Position
+  rows: number
+  /** The batch of the journal that has the last entry. */
+  batch: number
+}
+
+interface Page extends StoredPage {
+  messages: number
+  bytes: number
+  /** The subscriptions that most entries are kept for, by the majority vote of Boyer and Moore. */
+  share: string
+  votes: number
+  /** The peer has left since. */
+  isVoid: boolean
+  /** Undefined while they are only on disk. */
+  entries: Array<Entry> | undefined
+}
+
+export interface OverflowOwner {
+  /** Calls `done` in a later turn of the cluster, with the entries that are not damaged, and then wakes the forwarder. */
+  readPage(peer: string, page: StoredPage, done: (entries: Array<Entry>) => void): void
+  subscriptionsOf(peer: string, entry: Entry): string
+}
+
+const pageRows = 1_000
+const pageBytes = 1024 * 1024
+/** The entries of the first pages stay in memory. So a peer can catch up although new messages keep coming. */
+const warmPages = 3
+/** How many pages are kept for those who read ahead of the stream. */
+const readPages = 4
+
+export class Overflow {
+  /** These omit the entries that are void. */
+  messages = 0
+  bytes = 0
+  private readonly pages: Array<Page> = []
+  /** The last page, while it takes more entries. It has its entries in memory. */
+  private open: Page | undefined
+  private readonly cached: Array<Page> = []
+  private isReading = false
+  private largest: string | undefined
+  private readonly peer: string
+  private readonly owner: OverflowOwner
+
+  constructor(peer: string, owner: OverflowOwner) {
+    this.peer = peer
+    this.owner = owner
+  }
+
+  get isEmpty(): boolean {
+    return this.pages.length === 0
+  }
+
+  get oldest(): Oldest | undefined {
+    return this.messages === 0 ? undefined : this.pages.find(({ isVoid }) => !isVoid)?.first
+  }
+
+  get last(): Position | undefined {
+    return this.messages === 0 ? undefined : this.pages.at(-1)?.last
+  }
+
+  get beginsVoid(): boolean {
+    return this.pages[0]?.isVoid === true
+  }
+
+  /** Names the subscriptions that have the most pages. */
+  get largestShare(): string | undefined {
+    if (this.largest !== undefined) return this.largest
+    const shares = new Map<string, { bytes: number }>()
+    for (const page of this.pages) {
+      if (!page.isVoid) getOrInsert(shares, page.share, () => ({ bytes: 0 })).bytes += page.bytes
+    }
+    return this.largest = [...shares].sort(([, one], [, other]) => other.bytes - one.bytes)[0]?.[0]
+  }
+
+  /** The journal has the entry. */
+  append(entry: Entry): void {
+    const { at, bytes, count, epoch, receivedAt, sequence, storedIn } = entry
+    const page = this.open ?? this.begin({ at, epoch, receivedAt, sequence })
+    entry.detach()
+    page.entries?.push(entry)
+    page.last = { epoch, sequence }
+    page.batch = storedIn
+    page.rows++
+    page.messages += count
+    page.bytes += bytes
+    this.messages += count
+    this.bytes += bytes
+    const share = this.owner.subscriptionsOf(this.peer, entry)
+    if (page.votes === 0) page.share = share
+    page.votes += share === page.share ? 1 : -1
+    if (page.rows < pageRows && page.bytes < pageBytes) return
+    this.open = this.largest = undefined
+    if (this.pages.length > warmPages) page.entries = undefined
+  }
+
+  private begin(first: Oldest): Page {
+    const empty = { rows: 0, messages: 0, bytes: 0, batch: 0, share: "", votes: 0, isVoid: false }
+    this.pages.push(this.open = { ...empty, first, last: first, entries: [] })
+    return this.open
+  }
+
+  /** Removes the first page. Undefined: there is none, or it is being read. */
+  take(): { readonly entries: ReadonlyArray<Entry>; readonly isVoid: boolean } | undefined {
+    const [page] = this.pages
+    const entries = page && this.entriesOf(page)
+    if (page === undefined || entries === undefined) return undefined
+    this.pages.shift()
+    this.largest = page.entries = undefined
+    if (page === this.open) this.open = undefined
+    if (!page.isVoid) {
+      this.messages -= page.messages
+      this.bytes -= page.bytes
+    }
+    return { entries, isVoid: page.isVoid }
+  }
+
+  /** Returns at most `most` entries, and none only at the end. Undefined: they are being read. */
+  entriesAfter(position: Position, most: number): ReadonlyArray<Entry> | undefined {
+    const { pages } = this
+    for (let at = firstWhere(pages, ({ isVoid, last }) => !isVoid && isAfter(last, position));; at++) {
+      const page = pages[at]
+      if (page === undefined) return []
+      const entries = this.entriesOf(page)?.filter((entry) => isAfter(entry, position))
+      if (entries?.length !== 0) return entries?.slice(0, most)
+    }
+  }
+
+  /** The entries still have to be taken, so that their records are deleted. */
+  makeVoid(): void {
+    for (const page of this.pages) page.isVoid = true
+    this.messages = this.bytes = 0
+    this.open = this.largest = undefined
+  }
+
+  private entriesOf(page: Page): ReadonlyArray<Entry> | undefined {
+    if (page.entries !== undefined || this.isReading) return page.entries
+    this.isReading = true
+    this.owner.readPage(this.peer, page, (entries) => {
+      this.isReading = false
+      page.entries = entries
+      const evicted = this.cached.push(page) > readPages ? this.cached.shift() : undefined
+      if (evicted !== undefined) evicted.entries = undefined
+    })
+    return undefined
+  }
+}
