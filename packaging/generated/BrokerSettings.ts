@@ -1621,7 +1621,7 @@ export interface BrokerSettings {
     readonly minority?: "serve" | "refuse" | undefined
     /** Keeps a synchronous replica of each SQLite store on another node, so that the loss of a machine costs no acknowledged message and no session. With false, the replica of this node is deleted, and it holds none. */
     readonly replicate_store?: boolean | undefined
-    /** How long the cluster remembers a dead member that has no store, and the deletion of a retained message or a ban. "1m" to "3650d". A member with a store stays until you remove it, and so do the messages that wait for it. */
+    /** How long the cluster remembers a dead member that has no store, and the deletion of a retained message or a ban that all members have got. "1m" to "3650d". A member with a store stays until you remove it, and so do the messages that wait for it. */
     readonly forget_after?: string | 0 | undefined
     /** Who decides which node has a session. With "auto", PostgreSQL decides as soon as all nodes have their stores in one database, and otherwise the nodes agree by gossip (docs/reference/cluster.md). "gossip" keeps a node out of the shared tables. "database" adds it to them, even if it has no peers or does not know their members. */
     readonly ownership?: "auto" | "gossip" | "database" | undefined

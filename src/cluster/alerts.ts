@@ -172,7 +172,8 @@ export const clusterTrouble: AlertKind = {
   counters: [
     "cluster_frames_bad_total",
     "cluster_facts_dropped_total",
-    "cluster_receipts_dropped_total"
+    "cluster_receipts_dropped_total",
+    "cluster_tombstones_dropped_total"
   ],
   subjectField: "node"
 }

@@ -306,6 +306,8 @@ export class Counters {
   /** Dropped because of cluster.max_facts and cluster.max_receipt_blocks. */
   cluster_facts_dropped_total = 0
   cluster_receipts_dropped_total = 0
+  /** Deletions of retained messages and bans that were forgotten before an absent member had them. */
+  cluster_tombstones_dropped_total = 0
   /** Moves of sessions that went on after 1 s without the confirmation of a linked node. */
   cluster_barriers_missed_total = 0
   /** Timestamps of the cluster that were more than a day ahead of this node's clock. */

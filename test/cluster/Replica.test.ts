@@ -36,6 +36,8 @@ class Kept implements LocalRetainer {
 class Node {
   readonly kept = new Kept()
   keepsTombstones = false
+  isUnsettled = false
+  dropped = 0
   readonly name: string
   readonly records: Map<string, Uint8Array>
   readonly replica: RetainedReplica
@@ -71,6 +73,8 @@ class Node {
       digestMillis: 10_000,
       rememberMillis,
       keepsTombstones: () => this.keepsTombstones,
+      isUnsettled: () => this.isUnsettled,
+      onDropped: () => this.dropped++,
       wake: () => {}
     })
     this.kept.replica = this.replica
@@ -189,6 +193,15 @@ describe("RetainedReplica", () => {
       assert.strictEqual(node.records.size, 0)
     }
     assert.strictEqual(retainedTimeKind, "cluster_retained")
+  })
+
+  it("old deletions stay for an absent member up to a limit, and the others are counted", () => {
+    const network = new MemoryNetwork()
+    const node = Object.assign(new Node(network, "a"), { isUnsettled: true })
+    Object.assign(node.replica, { maxForAbsent: 3 })
+    for (const topic of "vwxyz") for (const payload of ["1", ""]) node.publish(topic, payload)
+    network.advance(rememberMillis + 100_000)
+    assert.deepStrictEqual([keysOf(node.replica), node.dropped], [3, 2])
   })
 
   it("a worker gets the deletions of an absence of any length", () => {

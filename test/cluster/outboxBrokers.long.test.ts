@@ -1,6 +1,7 @@
 // Whole brokers with SQLite: node c is dead, and node a keeps messages for it.
 import { afterEach, assert, describe, it } from "@effect/vitest"
 import { bridgeDefaults, bridgeTopicDefaults } from "../../src/features/bridges/settings/bridges.ts"
+import { nowhere } from "../../src/cluster/forward/Entry.ts"
 import type { Settings } from "../../src/config/Settings.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import { BrokerCluster, type ClusteredBroker, until, withoutWait } from "./BrokerCluster.ts"
@@ -51,6 +52,19 @@ describe("messages for a dead node", () => {
     for (const client of [one, deaf, moves, local, ...sleepers]) {
       assert.deepStrictEqual(await takeUntil(client, "end"), ["kept", "end"])
     }
+  })
+
+  it("outgrow the memory of an outbox, and arrive after a restart", async () => {
+    const [a, , c] = await start()
+    await subscribe(c, "device", "t")
+    await kill("c")
+    const payloads = numbered("", 140).map((number) => number.padEnd(1024 * 1024))
+    await publishAll(await a.connect(5), () => "t", payloads)
+    await cluster.kill("a")
+    const outbox = (await cluster.startOne("a")).remote.forwarder.stream("c")
+    assert.deepStrictEqual([outbox.size, outbox.entriesAfter(nowhere, Infinity).length], [140, 128])
+    const device = await (await cluster.startOne("c")).durable("device")
+    assert.deepStrictEqual((await takeUntil(device, payloads[139])).map((one) => one.trim()), numbered("", 140))
   })
 
   it("are kept again when the session that has moved gives its filter up", async () => {

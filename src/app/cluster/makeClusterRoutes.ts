@@ -12,6 +12,7 @@ import { requestKind } from "../../cluster/requests/RequestKind.ts"
 import { listedKind } from "../../cluster/routes/AbsentSubscribers.ts"
 import { ClusterRoutes } from "../../cluster/routes/ClusterRoutes.ts"
 import { groupKind, peerKind } from "../../cluster/routes/KnownMembers.ts"
+import { LateSubscribers } from "../../cluster/routes/LateSubscribers.ts"
 import type { ClusterRoutesOptions, SessionKnowledge } from "../../cluster/routes/makeRouteParts.ts"
 import { slowdownOf } from "../../config/crowding.ts"
 import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
@@ -211,13 +212,50 @@ export const expectMembers = (
   cluster.add({ linkUp: ({ name }) => ask(name) })
 }
 
+const missedText = "Another node has acknowledged messages before it knew the subscriptions of this member, because " +
+  "it could reach no node that knew them. The persistent sessions or shared groups of this member may lack those messages."
+
+/** Call this when the store is restored. */
+export const watchLateSubscribers = (
+  { cluster, routes }: PreparedNode,
+  { counters, log }: Pick<SessionServices, "counters" | "log">
+): LateSubscribers => {
+  const { replaced } = routes.parts
+  const late = new LateSubscribers({
+    routes: routes.routes,
+    hasMessages: () => counters.messages_received_qos1_total + counters.messages_received_qos2_total > 0,
+    remembered: routes.others(),
+    hasRunBefore: (replaced.ownStore?.former ?? 0) > 0,
+    isSenior: (peer) => (replaced.sinceOf(peer) ?? Infinity) < (replaced.ownStore?.since ?? 0),
+    onMissed: (node) => {
+      log.alerts.report(memberDataLost, node, missedText)
+      log.warning(
+        "cluster: the subscriptions of a member were not known, so it may lack messages",
+        { node },
+        raisedBeside
+      )
+    }
+  })
+  cluster.add(late)
+  return late
+}
+
 /** The response names the members that have durable subscriptions, each with the keys of its shared groups. */
 const durableMembers = requestKind<void, ReadonlyArray<readonly [string, ReadonlyArray<string>]>>("durable members", {
   limitMillis: Infinity
 })
 
 /** Like `expectMembers`, for gossip. The node asks each new peer, because its own store may be empty or outdated. */
-export const expectMembersOfPeers = ({ cluster, membership, requests, routes: { members, routes } }: PreparedNode) => {
+export const expectMembersOfPeers = (
+  { cluster, membership, requests, routes: { members, routes } }: PreparedNode,
+  late: LateSubscribers
+) => {
+  // A member that has outlived this node may have got its first durable subscription since.
+  for (const { hasStore, name, status } of membership.absentRecords) {
+    if (status === "dead" || !hasStore || routes.hasDurable(name)) continue
+    members.expect(name)
+    members.remember(name, true)
+  }
   requests.serveAtOnce(durableMembers, (_, respond) => {
     const names = membership.all.map(({ name }) => name).filter((name) => routes.hasDurable(name))
     respond(names.map((name) => [name, routes.table.groupsOf(routes.numberOf(name))]))
@@ -227,6 +265,7 @@ export const expectMembersOfPeers = ({ cluster, membership, requests, routes: { 
     requests.send(durableMembers, peer, undefined, (result) => {
       for (const [name, groups] of "response" in result ? result.response : []) {
         if (name === membership.self || routes.knows(name) || membership.table.get(name)?.status === "left") continue
+        late.named(name, peer)
         membership.rememberName(name)
         members.expect(name)
         members.remember(name, true)

@@ -39,7 +39,7 @@ import { StoreGate } from "./adoption/StoreGate.ts"
 import { Leaving, type StartedBroker } from "./handOver/Leaving.ts"
 import { queueHandOvers } from "./handOver/queueHandOvers.ts"
 import { replicaHandOvers } from "./handOver/replicaHandOvers.ts"
-import { expectMembers, expectMembersOfPeers, outboxState } from "./makeClusterRoutes.ts"
+import { expectMembers, expectMembersOfPeers, outboxState, watchLateSubscribers } from "./makeClusterRoutes.ts"
 import { serveWorkers } from "./meetWorkers.ts"
 import { outboxDisk } from "./outboxDisk.ts"
 import { prepareStop } from "./prepareStop.ts"
@@ -97,8 +97,9 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
   const outboxes = outboxState(store, prepared)
   yield* outboxes.restore
   if ((yield* RecoveryDetails) === undefined) yield* rememberMembers(prepared, services, store)
+  const late = watchLateSubscribers(prepared, services)
   // On a new link, this question follows the one for the absent members.
-  if (lease === undefined) expectMembersOfPeers(prepared)
+  if (lease === undefined) expectMembersOfPeers(prepared, late)
   if (routes.members.expectsPeers) prepared.merge.begin(services.publish.hooks)
   core.live.beforeChange(({ isReload, next, refuse }) =>
     isReload

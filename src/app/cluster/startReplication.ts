@@ -31,7 +31,7 @@ export type ReplicatedParts = BuiltInAccess & { readonly revisions: Revisions }
 
 export const makeReplicas = (
   { cluster, guard, links, recordTimestamps, tokens }: PreparedNode,
-  { cluster: services, journal, removals, retainer, router, scheduler, settings, topics }: ConnectionServices,
+  { cluster: services, counters, journal, removals, retainer, router, scheduler, settings, topics }: ConnectionServices,
   replicated: ReplicatedParts,
   bridges: BridgeRegister
 ) => {
@@ -43,7 +43,9 @@ export const makeReplicas = (
     now,
     digestMillis,
     rememberMillis: settings.cluster.forgetAfterMillis,
-    keepsTombstones: () => services.reconciler?.keepsTombstones === true
+    keepsTombstones: () => services.reconciler?.keepsTombstones === true,
+    isUnsettled: () => services.reconciler?.isUnsettled === true,
+    onDropped: () => void counters.cluster_tombstones_dropped_total++
   }
   const unrouted = new UnroutedValues(router, retainer)
   router.onForwardedValue = (message) => unrouted.routed(message, true)

@@ -14,10 +14,13 @@ export interface ReplicaOptions<A> extends Pick<ClusterContext, "bus" | "clock" 
   /** Pause between two comparisons of digests, in ms. */
   readonly digestMillis: number
   readonly timestamps?: Timestamps
-  /** How long a tombstone is kept, unless it is permanent. A node must not be offline for longer. */
+  /** How long a tombstone is kept, unless it is permanent. */
   readonly rememberMillis: number
   /** True while a member that is never forgotten may need older tombstones. */
   readonly keepsTombstones?: () => boolean
+  /** True while a member is absent, and shortly afterwards. It needs the old tombstones too, as far as they fit. */
+  readonly isUnsettled?: () => boolean
+  readonly onDropped?: () => void
   /** Requests a call of `flush` in the cluster's turn. */
   readonly wake: () => void
   readonly frames: { readonly delta: FrameKind; readonly digest: FrameKind; readonly request: FrameKind }
@@ -43,6 +46,8 @@ const maxPending = 1_000_000
 const sweptPerTick = 2_000
 
 export class Replica<A> implements BusPart {
+  /** Above this number of tombstones, the old ones expire although a member is absent. */
+  protected readonly maxForAbsent: number = 100_000
   readonly kinds: ReadonlyArray<FrameKind>
   readonly timestamps: Timestamps
   /** They get the timestamps of one bucket whenever a peer sends them. */
@@ -262,7 +267,8 @@ export class Replica<A> implements BusPart {
 
   private onChange({ content, key, node, time }: Change<A>): void {
     const { bus, clock, get, take } = this.options
-    const forgotten = content === null && time > 0 && this.isOld(time) && !this.keepsOld(key, time)
+    const forgotten = content === null && time > 0 && this.isOld(time) && !this.keepsOld(key, time) &&
+      !this.keepsForAbsent
     const isCredible = clock.observe(time)
     if (forgotten || !winsOver({ time, node }, this.timestamps.get(key))) return
     if (!isCredible) return this.refused(key, { time, node }, "clock")
@@ -295,6 +301,10 @@ export class Replica<A> implements BusPart {
     return false
   }
 
+  private get keepsForAbsent(): boolean {
+    return this.timestamps.tombstones.expiring <= this.maxForAbsent && this.options.isUnsettled?.() === true
+  }
+
   protected forget(key: string): void {
     this.timestamps.remove(key)
     this.backdatedKeys.delete(key)
@@ -303,12 +313,14 @@ export class Replica<A> implements BusPart {
 
   private sweep(): void {
     const { isPermanent, tombstones } = this.timestamps
-    if (this.options.keepsTombstones?.() === true) return
+    if (this.options.keepsTombstones?.() === true || this.keepsForAbsent) return
     let looked = 0
     for (let buckets = 0; buckets < bucketCount && looked < sweptPerTick && tombstones.expiring > 0; buckets++) {
       for (const [key, { deleted, time }] of this.timestamps.bucket(this.sweepBucket)) {
         looked++
-        if (deleted && !isPermanent(key) && this.isOld(time)) this.forget(key)
+        if (!deleted || isPermanent(key) || !this.isOld(time) || this.keepsForAbsent) continue
+        if (this.options.isUnsettled?.() === true) this.options.onDropped?.()
+        this.forget(key)
       }
       this.sweepBucket = (this.sweepBucket + 1) % bucketCount
     }

@@ -106,8 +106,8 @@ export const cluster = section({
       "1d",
       "uniform"
     )`
-      How long the cluster remembers a dead member that has no store, and the deletion of a retained message or a ban.
-      {range}. A member with a store stays until you remove it, and so do the messages that wait for it.`,
+      How long the cluster remembers a dead member that has no store, and the deletion of a retained message or a ban
+      that all members have got. {range}. A member with a store stays until you remove it, and so do the messages that wait for it.`,
     ownership: setting("ownership", "Session ownership", choice(["auto", "gossip", "database"]), "auto")`
       Who decides which node has a session. With "auto", PostgreSQL decides as soon as all nodes have their stores in
       one database, and otherwise the nodes agree by gossip (docs/reference/cluster.md). "gossip" keeps a node out of

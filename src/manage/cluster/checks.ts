@@ -164,7 +164,12 @@ const bounds = [
     clusterTrouble,
     "cluster.max_facts is reached. Ended sessions can return, and merging ones can lose messages."
   ],
-  ["cluster_receipts_dropped_total", clusterTrouble, "cluster.max_receipt_blocks is reached. Messages can come twice."]
+  ["cluster_receipts_dropped_total", clusterTrouble, "cluster.max_receipt_blocks is reached. Messages can come twice."],
+  [
+    "cluster_tombstones_dropped_total",
+    clusterTrouble,
+    "An absent member can bring back deleted retained messages and bans."
+  ]
 ] as const
 
 /** Turns the growth of these counters into events, so it finds no lasting condition. */

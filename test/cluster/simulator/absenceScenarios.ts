@@ -198,6 +198,50 @@ export const absenceScenarios: Record<string, (stage: Stage) => Promise<void>> =
     assert.deepEqual([client, worker].map(receivedBy), [["1", "2"], ["job"]])
   },
 
+  "absence: a node keeps the messages of a member that got its first session while this node was stopped": async (
+    stage
+  ) => {
+    const { a, b, c } = stage
+    await stop(stage, a)
+    const client = await sleeper(stage, c, "sub0", "data")
+    await stop(stage, b, c)
+    await start(stage, a)
+    await publish(stage, a, "data", ["1"])
+    await start(stage, b, c)
+    await stage.visit(client, c, 3_000)
+    assert.deepEqual([receivedBy(client), stage.history.givenUp], [["1"], []])
+  },
+
+  "absence: a new node that has reached no member names those that may lack its messages": async (stage) => {
+    const { a, b, c, history, world } = stage
+    await sleeper(stage, a, "sub0", "data")
+    await sleeper(stage, c, "sub1", "data")
+    await stop(stage, a, b, c)
+    const [d, e] = [new Machine("d", a.site), new Machine("e", a.site)]
+    await start(stage, d, e)
+    await publish(stage, d, "data", ["1"])
+    await start(stage, a, b)
+    await world.advance(15_000)
+    assert.deepEqual(history.givenUp.map(({ member, node }) => `${node} ${member}`).sort(), ["d a", "d c"])
+  },
+
+  "absence: a member does not bring back a retained message that was deleted longer than forget_after ago": async (
+    stage
+  ) => {
+    const { a, c, world } = stage
+    await configure(stage)
+    const client = stage.client()
+    await stage.visit(client, a)
+    client.publish("status", "old", 1, true)
+    await world.advance(1_000)
+    await stop(stage, c)
+    client.publish("status", "", 1, true)
+    await world.advance(90_000)
+    await start(stage, c)
+    await world.advance(60_000)
+    assert.deepEqual(stage.statuses, ["undefined", "undefined", "undefined"])
+  },
+
   "long outbox: it arrives in order after a restart, while new messages keep coming": async (stage) => {
     const { a, c, world } = stage
     const client = await withLongOutbox(stage)

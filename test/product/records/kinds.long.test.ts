@@ -180,7 +180,7 @@ describe("a node that returns after cluster.forget_after", () => {
 
   /** Returns when a new tombstone of a kind with "expires" has ended. */
   const age = async (node: ClusteredBroker) => {
-    replicaOf(node).recorded("ban", "client_id:brief", null)
+    Object.assign(replicaOf(node), { maxForAbsent: 0 }).recorded("ban", "client_id:brief", null)
     await until("the tombstones are old", () => replicaOf(node).timestamps.tombstones.expiring === 0)
   }
 

@@ -1,0 +1,76 @@
+// Notices that this node has acknowledged messages before it knew of a member's durable subscriptions. That happens only
+// if no store and no peer within reach knew them, so nothing could be kept. A part of the cluster.
+import type { BusPart, Peer } from "../Bus.ts"
+import type { RouteExchange } from "./RouteExchange.ts"
+
+export interface LateSubscribersOptions {
+  readonly routes: RouteExchange
+  /** True if a client has published a message with QoS 1 or 2 since this node's start. */
+  readonly hasMessages: () => boolean
+  /** The members that the store of this node has named at its start. */
+  readonly remembered: ReadonlySet<string>
+  /** True if this node has run before with the same store. */
+  readonly hasRunBefore: boolean
+  /** True if the store of this peer was in a cluster before the store of this node. Otherwise the peer is the new one. */
+  readonly isSenior: (peer: string) => boolean
+  readonly onMissed: (member: string) => void
+}
+
+/** What this node has kept messages for. */
+interface Expected {
+  readonly isDurable: boolean
+  readonly groups: ReadonlySet<string>
+  readonly hadMessages: boolean
+}
+
+export class LateSubscribers implements BusPart {
+  private readonly options: LateSubscribersOptions
+  /** The peers whose first routes are on their way. */
+  private readonly awaited = new Map<string, Expected>()
+
+  constructor(options: LateSubscribersOptions) {
+    this.options = options
+  }
+
+  /** A peer names a member with durable subscriptions. Call this before this node expects that member. */
+  named(member: string, peer: string): void {
+    const { isDurable, hadMessages } = this.expectedOf(member)
+    if (!isDurable && hadMessages && !this.awaited.has(member)) this.report(member, peer)
+  }
+
+  linkUp({ name }: Peer): void {
+    if (!this.options.routes.knows(name) && !this.awaited.has(name)) this.awaited.set(name, this.expectedOf(name))
+  }
+
+  linkDown({ name }: Peer): void {
+    this.tick()
+    this.awaited.delete(name)
+  }
+
+  tick(): void {
+    const { routes, routes: { table } } = this.options
+    for (const [name, { groups, hadMessages, isDurable }] of this.awaited) {
+      if (!routes.knows(name)) continue
+      this.awaited.delete(name)
+      if (!hadMessages || !routes.hasDurable(name)) continue
+      // Any other member of a group has got its messages.
+      const isOnlyThere = (key: string) => table.group(key)?.nodes.length === 1 && table.group(key)?.local === undefined
+      const hasNewGroup = table.groupsOf(routes.numberOf(name)).some((key) => !groups.has(key) && isOnlyThere(key))
+      if (!isDurable || hasNewGroup) this.report(name, name)
+    }
+  }
+
+  private expectedOf(name: string): Expected {
+    const { hasMessages, hasRunBefore, remembered, routes } = this.options
+    return {
+      isDurable: routes.hasDurable(name),
+      groups: new Set(routes.table.groupsOf(routes.numberOf(name))),
+      hadMessages: hasMessages() || (hasRunBefore && !remembered.has(name))
+    }
+  }
+
+  private report(member: string, witness: string): void {
+    const { isSenior, onMissed, remembered } = this.options
+    if (remembered.has(member) || isSenior(witness)) onMissed(member)
+  }
+}
