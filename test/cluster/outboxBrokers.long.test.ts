@@ -60,7 +60,8 @@ describe("messages for a dead node", () => {
     await kill("c")
     const payloads = numbered("", 140).map((number) => number.padEnd(1024 * 1024))
     await publishAll(await a.connect(5), () => "t", payloads)
-    await cluster.kill("a")
+    // A kill copies the files one by one, which would take too long while the store still moves its log.
+    await a.end()
     const outbox = (await cluster.startOne("a")).remote.forwarder.stream("c")
     assert.deepStrictEqual([outbox.size, outbox.entriesAfter(nowhere, Infinity).length], [140, 128])
     const device = await (await cluster.startOne("c")).durable("device")

@@ -58,6 +58,8 @@ export class Receipt {
   telling: string | undefined
   /** When the last outcome message was published. */
   toldAt = 0
+  /** When the message has last reached another node. */
+  lastArrival = -Infinity
   /** What the Receipts have charged for it, and to which half of the memory. */
   charged = 0
   isChargedAsFinal = false
@@ -101,6 +103,10 @@ export class Receipt {
     if (isOpen && holdings.length === 0) this.underWay += sign
     if (isOpen) this.open += sign
     else if (isLost) this.lost += sign
+  }
+
+  noteArrival({ at, success }: Receiver): void {
+    if (success === "arrived") this.lastArrival = Math.max(this.lastArrival, at)
   }
 
   /** True if folding would at least halve the list, or finish it. */

@@ -44,6 +44,8 @@ export interface Details {
 const doubtMillis = 30_000
 /** A node that has returned reports within this time, in ms. */
 const returnMillis = 3_000
+/** A message that takes longer to reach a node may have waited in an outbox, in ms. */
+const lateMillis = 1_000
 /** An open receipt folds its finished receivers at this age, when no copy can be on its way any more. In ms. */
 const foldingMillis = 60_000
 const lookMillis = 1_000
@@ -154,7 +156,10 @@ export class Receipts implements Task, Timed {
   enter(receipt: Receipt): void {
     this.all.set(receipt.id, receipt)
     this.charge(receipt, receipt.bytes, false)
-    for (const receiver of receipt.receivers) this.index(receipt, receiver)
+    for (const receiver of receipt.receivers) {
+      this.index(receipt, receiver)
+      receipt.noteArrival(receiver)
+    }
     this.lookAgain(receipt.publishedAt + this.node.currentSettings.receipts.retentionMillis)
   }
 
@@ -214,6 +219,7 @@ export class Receipts implements Task, Timed {
     this.index(receipt, receiver)
     receipt.count(receiver, 1)
     if (receiver.state !== state || receiver.isOpen) receiver.at = at
+    receipt.noteArrival(receiver)
     if (change === receiver.loss) receiver.reasonCode = reasonCode
     if (receiver.isLost && (isDoubtful || change === "moved")) receipt.doubtUntil = this.now + doubtMillis
     if (!receipt.isSpread && (typeof holder === "string" || isDoubtful || change === "moved")) {
@@ -258,8 +264,16 @@ export class Receipts implements Task, Timed {
   // --- outcomes ----------------------------------------------------------------------------------------------------
 
   /** True if another node may still deliver a message that seems lost, or that seems to have no receiver. */
-  isInDoubt({ doubtUntil, isSpread, underWay }: Receipt): boolean {
-    return this.now < doubtUntil || underWay > 0 || (isSpread && this.completeMillis < returnMillis)
+  isInDoubt(receipt: Receipt): boolean {
+    const { doubtUntil, isSpread, underWay } = receipt
+    return this.now < doubtUntil || underWay > 0 || (isSpread && this.completeMillis < returnMillis) ||
+      this.mayGetReceivers(receipt)
+  }
+
+  /** A session may have left a node while the message waited for that node. The message then follows it to another one. */
+  mayGetReceivers({ lastArrival, publishedAt }: Receipt): boolean {
+    if (lastArrival < publishedAt + lateMillis) return false
+    return this.now < lastArrival + (this.completeMillis < returnMillis ? doubtMillis : returnMillis)
   }
 
   private get completeMillis(): number {
@@ -268,7 +282,8 @@ export class Receipts implements Task, Timed {
 
   isFinal(receipt: Receipt): boolean {
     if (receipt.open > 0 || receipt.batch > this.node.journal.committed) return false
-    return receipt.isChargedAsFinal || (receipt.lost === 0 && receipt.hasReceivers) || !this.isInDoubt(receipt)
+    if (receipt.isChargedAsFinal || !this.isInDoubt(receipt)) return true
+    return receipt.lost === 0 && receipt.hasReceivers && !this.mayGetReceivers(receipt)
   }
 
   /** An outcome message needs the restored sessions and the other nodes. So nothing settles before this call. */
@@ -315,7 +330,7 @@ export class Receipts implements Task, Timed {
     const isFinal = this.isFinal(receipt)
     if (receipt.batch > this.node.journal.committed) this.review(receipt)
     else if (isFinal || !this.isInDoubt(receipt)) this.inDoubt.delete(receipt)
-    else this.reviewSoon(receipt, this.inDoubt)
+    else this.reviewSoon(receipt, this.mayGetReceivers(receipt) ? this.provisional : this.inDoubt)
     this.wakeReaders(receipt)
     if (receipt.isWorthFolding) {
       if (isFinal || this.mayFold(receipt)) this.shorten(receipt, () => receipt.fold())

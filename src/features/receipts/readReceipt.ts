@@ -29,6 +29,7 @@ export const circumstancesOf = (
   return {
     committed: journal.committed,
     isInDoubt: !receipt.isChargedAsFinal && receipts.isInDoubt(receipt),
+    mayGetReceivers: !receipt.isChargedAsFinal && receipts.mayGetReceivers(receipt),
     isOver: !isKept,
     isLinked: (node) => receipts.others?.isLinked(node) === true,
     toSystemTime: (time) => scheduler.clock.toSystemTime(time)

@@ -28,6 +28,7 @@ export interface Reader {
 export interface Circumstances {
   readonly committed: number
   readonly isInDoubt: boolean
+  readonly mayGetReceivers: boolean
   /** True if the retention has ended. */
   readonly isOver: boolean
   readonly isLinked: (node: string) => boolean
@@ -91,7 +92,10 @@ export const statusOf = (receipt: Receipt, reader: Reader, now: Circumstances) =
   if (hasUnlisted && (reader.receiver === undefined || all.length === 0)) {
     all.push({ outcome: "unknown", isOpen: false })
   }
-  const isUndecided = all.length === 0 && !now.isOver && (now.isInDoubt || receipt.batch > now.committed)
+  const mayGrow = all.length === 0
+    ? now.isInDoubt || receipt.batch > now.committed
+    : now.mayGetReceivers && reader.receiver === undefined
+  const isUndecided = mayGrow && !now.isOver
   const isFinal = !isUndecided && !all.some(({ isOpen }) => isOpen)
   const status: Status = all.some(({ outcome }) => outcome === "lost")
     ? "lost"

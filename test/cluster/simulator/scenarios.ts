@@ -449,11 +449,18 @@ const { openStage } = await import("./Stage.ts")
 const { absenceScenarios } = await import("./absenceScenarios.ts")
 const { databaseScenarios } = await import("./databaseScenarios.ts")
 const { outageScenarios } = await import("./outageScenarios.ts")
+const { receiptScenarios, receiptScenariosWithDatabase } = await import("./receiptScenarios.ts")
 const { groupScenarios } = await import("./groupScenarios.ts")
 const { replacementScenarios } = await import("./replacementScenarios.ts")
 const { adoptionScenarios } = await import("./adoptionScenarios.ts")
 const { pageScenarios, pageScenariosWithDatabase } = await import("./pageScenarios.ts")
-const withDatabase = { ...databaseScenarios, ...groupScenarios, ...outageScenarios, ...pageScenariosWithDatabase }
+const withDatabase = {
+  ...databaseScenarios,
+  ...groupScenarios,
+  ...outageScenarios,
+  ...receiptScenariosWithDatabase,
+  ...pageScenariosWithDatabase
+}
 const ownershipOf = (name: string) => name in withDatabase ? "database" : "gossip"
 const chosen = process.argv.slice(2)
 const { SEED, SEEDS, TRACE } = process.env
@@ -463,6 +470,7 @@ for (
   const [name, play] of Object.entries({
     ...scenarios,
     ...absenceScenarios,
+    ...receiptScenarios,
     ...replacementScenarios,
     ...adoptionScenarios,
     ...pageScenarios,

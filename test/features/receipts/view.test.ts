@@ -10,6 +10,7 @@ it("a node that has not reported stays unknown until that outcome is committed, 
     viewOf(receipt, { seesNames: false, isConfined: false }, {
       committed,
       isInDoubt: false,
+      mayGetReceivers: false,
       isOver: false,
       isLinked: () => false,
       toSystemTime: (time) => time

@@ -1,29 +1,23 @@
 // An operator sends commands with receipts to two devices and a shared group. One device sleeps until its commands expire,
 // or begins a new session. Each state that a receipt shows is compared with what these clients have seen.
+import type { Broker } from "../../../../src/app/Broker.ts"
 import { circumstancesOf } from "../../../../src/features/receipts/readReceipt.ts"
 import { receiptsOn } from "../../../../src/features/receipts/ReceiptsService.ts"
 import { viewOf } from "../../../../src/features/receipts/view.ts"
 import type { Finding } from "../check.ts"
+import type { Site } from "../Machine.ts"
 import { plannedFaults } from "../modes.ts"
 import { correlationData, expiryInterval, userProperty } from "../packets.ts"
 import type { Run } from "../Run.ts"
+import type { World } from "../World.ts"
 import type { Load } from "./Load.ts"
 
 /** A message that was sent just before its loss arrives within this time, in ms. */
 const latencyMillis = 200
 const group = "$share/pumps/commands"
 
-export const receipts = (run: Run): Load => {
-  const { history, site, world } = run
-  const [operator] = run.addClients("operator", 1)
-  const [gate, sleeper] = run.addClients("gate", 2)
-  const pumps = run.addClients("pump", 2)
-  operator.topicFilter = "outcomes"
-  gate.topicFilter = sleeper.topicFilter = "commands"
-  for (const pump of pumps) pump.topicFilter = group
-  for (const client of [gate, sleeper, ...pumps]) client.workMillis = world.spread(0.1, 100)
-  const receivers = new Map([[gate.id, [gate]], [sleeper.id, [sleeper]], [group, pumps]])
-
+/** Records each state that a receipt shows on the brokers that start from now on. */
+export const watchReceipts = (site: Site, world: World) => {
   const shown = []
   const { onBroker } = site
   site.onBroker = (broker) => {
@@ -38,10 +32,35 @@ export const receipts = (run: Run): Load => {
     own.onSettled = (receipt) => {
       const view = viewOf(receipt, { seesNames: true, isConfined: false }, circumstancesOf(own, broker, receipt))
       world.trace?.(`${node}: ${view.id} is ${summaryOf(view)}`)
-      shown.push({ at: world.now, view })
+      shown.push({ at: world.now, broker, view })
       onSettled(receipt)
     }
   }
+
+  /**
+   * The last view of each receipt. That of its present home counts. A former home shows its own state for a moment: when
+   * it has just handed the receipt over, and when it thaws after its adoption.
+   */
+  const lastViews = (brokers: ReadonlyArray<Broker>) => {
+    const isHome = ({ broker, view }) =>
+      brokers.includes(broker) && receiptsOn(broker).receipts.all.get(view.id)?.request !== undefined
+    return [...new Map([...shown, ...shown.filter(isHome)].map(({ view }) => [view.id, view])).values()]
+  }
+  return { lastViews, shown }
+}
+
+export const receipts = (run: Run): Load => {
+  const { history, site, world } = run
+  const [operator] = run.addClients("operator", 1)
+  const [gate, sleeper] = run.addClients("gate", 2)
+  const pumps = run.addClients("pump", 2)
+  operator.topicFilter = "outcomes"
+  gate.topicFilter = sleeper.topicFilter = "commands"
+  for (const pump of pumps) pump.topicFilter = group
+  for (const client of [gate, sleeper, ...pumps]) client.workMillis = world.spread(0.1, 100)
+  const receivers = new Map([[gate.id, [gate]], [sleeper.id, [sleeper]], [group, pumps]])
+
+  const { lastViews, shown } = watchReceipts(site, world)
 
   const isPlanned = [...run.plan.faults, ...run.plan.final ? [run.plan.final] : []].every((one) =>
     plannedFaults.includes(one)
@@ -82,7 +101,7 @@ export const receipts = (run: Run): Load => {
   /** A lost store takes the receipts with it, and the outcomes that it had not reported. */
   const unfinished = (): ReadonlyArray<string> => {
     if (history.lostDisks.length > 0) return []
-    const last = new Map(shown.map(({ view }) => [view.id, view]))
+    const last = lastViews(run.brokers)
     const told = operator.received.filter(({ payload }) => JSON.parse(payload).is_final)
     const hadNewSession = operator.visits.filter(({ acceptedAt, sessionPresent }) =>
       acceptedAt < Infinity && !sessionPresent
@@ -94,9 +113,9 @@ export const receipts = (run: Run): Load => {
         acknowledgedAt < Infinity && !told.some(({ properties }) => properties.includes(correlationData(payload)))
       )
     return [
-      ...[...last.values()].filter(({ id, is_final }) => !is_final && kept.has(id))
+      ...last.filter(({ id, is_final }) => !is_final && kept.has(id))
         .map((view) => `${view.id} still waits: ${summaryOf(view)}`),
-      ...[...last.values()].filter(({ counts }) => isPlanned && counts.unknown > 0)
+      ...last.filter(({ counts }) => isPlanned && counts.unknown > 0)
         .map((view) => `${view.id} does not know, although nothing has failed: ${summaryOf(view)}`),
       ...untold.map(({ payload }) => `${operator.id} has no final outcome of ${payload}`)
     ]
@@ -114,7 +133,7 @@ export const receipts = (run: Run): Load => {
       for (let seconds = 0; seconds < 70 && isWaiting(); seconds++) await world.advance(1_000)
     },
     check: () => {
-      for (const { receivers: rows } of new Map(shown.map(({ view }) => [view.id, view])).values()) {
+      for (const { receivers: rows } of lastViews(run.brokers)) {
         for (const { outcome, reason = "" } of rows) history.count("load", `receipts: ${outcome} ${reason}`.trim())
       }
       return [...new Set([...shown.flatMap(falseClaims), ...unfinished()])].map((text): Finding => ({
