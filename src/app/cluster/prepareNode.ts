@@ -98,6 +98,9 @@ const makeParts = Effect.fnUntraced(function* (
     (): ClusterRoutes => routes
   )
   logMemberChanges(needs, membership, lifecycle)
+  membership.listen({
+    memberChanged: (name, status) => void (status === "alive" && links.dialer.isBack(name, scheduler.now))
+  })
   const requests = new PeerRequests({ bus: links, post: (task) => cluster.post(task), now: () => scheduler.now })
   const introductions = new Introductions({ bus: links, own: thisNode })
   introductions.change((yield* RecoveryDetails) ?? {})

@@ -1,7 +1,7 @@
 // Decides which nodes to connect to, and when: the addresses of the settings and of discovery, and every member. Pure
 // except for `dial`, which its owner provides.
 // Invariant: each target has at most one attempt at a time, and none while its link is up. Two attempts are never
-// closer together than the exponential back-off.
+// closer together than the exponential back-off, unless the member has come back meanwhile.
 import { hostPort } from "../../base/platform/Tcp.ts"
 import { backoffMillis, withJitter } from "../../base/std/backoff.ts"
 import { getOrInsert } from "../../base/std/collections.ts"
@@ -101,6 +101,12 @@ export class Dialer {
 
   ofMember(name: string): Target | undefined {
     return this.members.get(name)
+  }
+
+  /** Gossip says that the member is back. Messages for moved sessions wait only for some seconds for its link. */
+  isBack(name: string, now: number): void {
+    const known = this.members.get(name)
+    if (known !== undefined) known.nextAt = Math.min(known.nextAt, now + this.delayFor(name))
   }
 
   /** Call this when the link to a node went down. */
