@@ -18,20 +18,12 @@ export interface HomeLoad {
   readonly abandoned?: number
   /** This many messages with QoS 1 are queued for them before the measurement. */
   readonly backlog?: number
-  /**
-   * They fill the disk. Evictions are hours apart, so the window has none. The QoS 1 messages of a day are then sent in
-   * bulk, and their writes are added. That counts their appends twice.
-   */
-  readonly evicts?: true
   /** Default: 2 GiB. */
   readonly diskBytes?: number
   /** The messages with QoS 1 are retained too, so each needs a commit. */
   readonly retainsAll?: true
   readonly settings?: ReadonlyArray<string>
 }
-
-/** It is filled quickly, and needs no more checkpoints than a large one. */
-const smallDiskBytes = 320e6
 
 export const homeLoads: ReadonlyArray<HomeLoad> = [
   { id: "idle", title: "idle", devices: 0 },
@@ -44,17 +36,8 @@ export const homeLoads: ReadonlyArray<HomeLoad> = [
     devices: 60,
     abandoned: 30,
     backlog: 2_000,
-    diskBytes: smallDiskBytes,
+    diskBytes: 320e6,
     settings: ["queue.capacity=1000"]
-  },
-  {
-    id: "full",
-    title: "the same, with default queues that fill a disk of 320 MB",
-    devices: 60,
-    abandoned: 30,
-    backlog: 320_000,
-    evicts: true,
-    diskBytes: smallDiskBytes
   },
   { id: "history", title: "home, and a stream of `#`", devices: 60, settings: ["streams.all.filters=#"] }
 ]
@@ -70,8 +53,6 @@ const messagesPerSecond = 3
 /** One of this many messages has QoS 1. */
 const messagesPerEvent = 10
 const daySeconds = 86_400
-/** The last eviction is over by then. */
-const evictionSeconds = 60
 const sectorBytes = 512
 const memoryBytes = 2 ** 30
 
@@ -130,7 +111,7 @@ const cpuSecondsOf = (pid: number): number => {
   return (Number(user) + Number(system)) / 100
 }
 
-/** Connects the clients. `live` sends their messages for some seconds, and `queue` sends QoS 1 messages in bulk. */
+/** Connects the clients. Returns a function that sends their messages for some seconds. */
 const startHome = async (port: number, { abandoned = 0, backlog = 0, devices, retainsAll }: HomeLoad) => {
   const connect = async (id: string, expiry = 0) => (await ProbeClient.connect(port, id, expiry, undefined, 60)).client
   for (let n = 0; n < abandoned; n++) {
@@ -151,23 +132,22 @@ const startHome = async (port: number, { abandoned = 0, backlog = 0, devices, re
       }
     }
   }
-  const queue = async (count: number) => {
+  if (backlog > 0) {
     const sender = await connect("bulk")
-    for (let left = count; left > 0; left -= 100) await send(sender, "away/device-0/state", 1, false, 100)
+    for (let left = backlog; left > 0; left -= 100) await send(sender, "away/device-0/state", 1, false, 100)
     sender.send({ cmd: "disconnect" })
   }
-  if (backlog > 0) await queue(backlog)
   // An idle broker has stored something too.
   const first = await connect("first")
   await send(first, "first", 1, true)
   first.send({ cmd: "disconnect" })
-  if (devices === 0) return { queue, live: (seconds: number) => pause(seconds * 1000) }
+  if (devices === 0) return (seconds: number) => pause(seconds * 1000)
 
   const hub = await connect("hub", daySeconds)
   await hub.subscribe("home/#")
   const clients = await Promise.all(Array.from({ length: devices }, (_, n) => connect(`device-${n}`)))
   let sent = 0
-  const live = async (seconds: number) => {
+  return async (seconds: number) => {
     const begun = performance.now()
     for (let n = 1; n <= seconds * messagesPerSecond; n++, sent++) {
       const qos = sent % messagesPerEvent === 0 ? 1 : 0
@@ -180,7 +160,6 @@ const startHome = async (port: number, { abandoned = 0, backlog = 0, devices, re
       await pause(Math.max(0, begun + n * 1000 / messagesPerSecond - performance.now()))
     }
   }
-  return { live, queue }
 }
 
 export const measureHome = (
@@ -204,7 +183,7 @@ export const measureHome = (
         scratchFolder()
       )
       try {
-        const { live, queue } = await startHome(port, load)
+        const live = await startHome(port, load)
         await live(warmupSeconds)
         const before = { bytes: writtenBytes(), threads: threadsOf(pid), cpuSeconds: cpuSecondsOf(pid) }
         await live(seconds)
@@ -212,16 +191,12 @@ export const measureHome = (
           [...threadsOf(pid)].reduce((sum, [id, now]) => sum + now[figure] - (before.threads.get(id)?.[figure] ?? 0), 0)
         const anonymous = /^RssAnon:\s*(\d+)/m.exec(fs.readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]
         const after = writtenBytes()
-        const figures = {
+        return {
           wakeUpsPerSecond: grown("wakeUps") / seconds,
           cpuSecondsPerDay: Math.max(grown("cpuSeconds"), cpuSecondsOf(pid) - before.cpuSeconds) * daySeconds / seconds,
           anonymousBytes: Number(anonymous) * 1024,
           bytesPerDay: (after - before.bytes) * daySeconds / seconds
         }
-        if (load.evicts !== true) return figures
-        await queue(daySeconds * messagesPerSecond / messagesPerEvent)
-        await pause(evictionSeconds * 1000)
-        return { ...figures, bytesPerDay: figures.bytesPerDay + writtenBytes() - after }
       } finally {
         await stop()
       }
