@@ -113,6 +113,7 @@ const readsOwnJson = [
   // Invitations: own files, the local socket, and short frames of a node that has proved its token.
   "cluster/invitations/",
   "config/KeptMembership.ts",
+  "config/StoreMove.ts",
   "manage/cluster/inviteMessages.ts",
   // Settings.
   "features/bridges/settings/bridgePresets.ts",

@@ -32,9 +32,8 @@ export const engineSources = (given: ReadonlyArray<SettingsSource>): ReadonlyArr
   if (state === "planned" && engine === "postgres") return [engineSource("sqlite", moveFile(dataDir))]
   if (engine !== undefined) return []
   const file = path.join(dataDir, sqliteFileName)
-  return [
-    existsSync(file) && (state ?? "planned") === "planned" ? engineSource("sqlite", file) : engineSource("postgres")
-  ]
+  if (existsSync(file) && (state ?? "planned") === "planned") return [engineSource("sqlite", file)]
+  return [fileSource("store.url", { store: { engine: "postgres" } }, new Map())]
 }
 
 export const moveWarnings = ({ node, store }: Settings): ReadonlyArray<string> => {

@@ -35,14 +35,16 @@ export interface Transfer {
   readonly mark: string
 }
 
-export const withEngine = (settings: Settings, engine: Settings["store"]["engine"]): Settings => ({
+export const inSqlite = (settings: Settings): Settings => ({
   ...settings,
-  store: { ...settings.store, engine }
+  store: { ...settings.store, engine: "sqlite" }
 })
+
+const inPostgres = (settings: Settings): Settings => ({ ...settings, store: { ...settings.store, engine: "postgres" } })
 
 /** The settings that each worker has in PostgreSQL, or those of the node if it has no workers. */
 const membersOf = (given: Settings): ReadonlyArray<Settings> => {
-  const settings = withEngine(given, "postgres")
+  const settings = inPostgres(given)
   const { workers } = settings.node
   return workers === 1 ? [settings] : Array.from({ length: workers }, (_, at) => settingsOfWorker(settings, at + 1))
 }
@@ -62,7 +64,7 @@ export const transfersOf = Effect.fnUntraced(function* (settings: Settings) {
     }
     const url = yield* storeUrlOf(member)
     transfers.push({
-      source: yield* memberStore(withEngine(member, "sqlite")),
+      source: yield* memberStore(inSqlite(member)),
       url,
       name: (yield* parseAddress(url, member.store.ca)).name,
       mark: choice._tag === "Member" ? markOf(member.cluster.name, nodeNameOf(member)) : ""
@@ -77,8 +79,7 @@ export const examineMove = Effect.fnUntraced(function* (settings: Settings, id: 
   if (cluster.ownership === "gossip" && isOnNetwork(settings)) {
     return yield* new MoveRefused({ message: `remove cluster.ownership = "gossip", so that the database can decide` })
   }
-  const inSqlite = withEngine(settings, "sqlite")
-  const readers = yield* openAllReaders(inSqlite)
+  const readers = yield* openAllReaders(inSqlite(settings))
   const surplus = readers.find(({ worker }) => worker > node.workers)
   if (surplus !== undefined) {
     const message = `${surplus.file} has the data of a former worker. Start the node once with these workers first`
@@ -94,8 +95,8 @@ export const examineMove = Effect.fnUntraced(function* (settings: Settings, id: 
     return yield* new MoveRefused({ message })
   }
   if (others.length > 0) yield* Effect.forEach(readers, ({ reader }) => requireCurrentVersion(reader))
-  yield* requireOwnCluster(withEngine(settings, "postgres"), others)
-  const existing = (yield* findStores(inSqlite)).map(({ worker }) => worker)
+  yield* requireOwnCluster(inPostgres(settings), others)
+  const existing = (yield* findStores(inSqlite(settings))).map(({ worker }) => worker)
   const transfers = (yield* transfersOf(settings)).filter(({ source }) => existing.includes(source.worker))
   for (const transfer of transfers) {
     yield* requireUsable(transfer.url, ca)
@@ -104,7 +105,7 @@ export const examineMove = Effect.fnUntraced(function* (settings: Settings, id: 
   return transfers
 }, Effect.scoped)
 
-/** The copy has today's format, so a node of the last release could not adopt it. */
+/** The copy has today's format, which every member must be able to adopt. */
 const requireCurrentVersion = Effect.fnUntraced(function* (reader: StoreReader) {
   const [row] = yield* reader.readRecords(versionKind, "", 1)
   if (row !== undefined && versionCodec.decode(row.key, row.value)?.version === versionsSpoken.highest) return

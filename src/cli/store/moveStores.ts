@@ -18,7 +18,7 @@ import { emptyStore } from "../../store/transfer/emptyStore.ts"
 import { copyStore } from "../../store/transfer/importStores.ts"
 import { saveMove } from "../../store/transfer/movedStore.ts"
 import { findStores, openReader } from "../../store/workers/workerStores.ts"
-import { examineMove, MoveRefused, tagKind, targetOf, type Transfer, transfersOf, withEngine } from "./examineMove.ts"
+import { examineMove, inSqlite, MoveRefused, tagKind, targetOf, type Transfer, transfersOf } from "./examineMove.ts"
 
 const progressMillis = 5_000
 const leastCopyMillis = 30_000
@@ -26,7 +26,7 @@ const leastCopyMillis = 30_000
 /** If the copy fails, the node starts with SQLite, and its next start tries again. `onProgress` runs every few seconds. */
 export const moveStores = Effect.fnUntraced(function* (settings: Settings, move: StoreMove, onProgress: () => void) {
   const { dataDir } = settings.node
-  const files = (yield* findStores(withEngine(settings, "sqlite"))).map(({ file }) => file)
+  const files = (yield* findStores(inSqlite(settings))).map(({ file }) => file)
   yield* Effect.forEach(files, lock)
   yield* Effect.forkScoped(Effect.repeat(Effect.sync(onProgress), Schedule.spaced(progressMillis)))
   if (move.state === "planned") {

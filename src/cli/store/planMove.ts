@@ -4,6 +4,7 @@ import { Console, Effect, Result, Schema } from "effect"
 import { randomUUID } from "node:crypto"
 import { existsSync } from "node:fs"
 import { latestOnDisk } from "../../app/settings/storedOnDisk.ts"
+import { readRoundedJson } from "../../base/platform/json/readJson.ts"
 import { ExitCode, exitWith, failIfInterrupted } from "../../base/terminal/Exit.ts"
 import { requestHttpSocket } from "../../broker/http/requestHttpSocket.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
@@ -58,12 +59,11 @@ const requireValidSettings = Effect.fnUntraced(function* (loaded: LoadedSettings
   if (givenEngine(loaded.membership?.given ?? loaded.sources) === "sqlite") {
     return yield* new MoveRefused({ message: `remove store.engine = "sqlite" first` })
   }
-  const withEngine = (engine: "sqlite" | "postgres") => ({
-    ...loaded,
-    sources: [...loaded.sources, engineSource(engine)]
-  })
-  const { values } = yield* latestOnDisk(withEngine("sqlite"))
-  const next = withStored({ ...withEngine("postgres"), needsStored: true }, values)
+  const sourcesWith = (
+    store: { readonly engine: "sqlite" | "postgres" }
+  ) => [...loaded.sources, engineSource(store.engine)]
+  const { values } = yield* latestOnDisk({ ...loaded, sources: sourcesWith({ engine: "sqlite" }) })
+  const next = withStored({ ...loaded, sources: sourcesWith({ engine: "postgres" }), needsStored: true }, values)
   if (Result.isFailure(next)) return yield* new MoveRefused({ message: next.failure.map(errorLine).join("; ") })
 })
 
@@ -84,8 +84,8 @@ const statusMillis = 10_000
 
 const askStatus = (socket: string) =>
   requestHttpSocket(socket, new URL("http://localhost/api/v1/cluster"), { method: "GET", headers: {} }).pipe(
-    Effect.flatMap((response) => Effect.promise(() => response.text())),
-    Effect.flatMap(Schema.decodeEffect(Schema.fromJsonString(ClusterStatus))),
+    Effect.flatMap((response) => Effect.tryPromise(async () => readRoundedJson(await response.text()))),
+    Effect.flatMap(Schema.decodeUnknownEffect(ClusterStatus)),
     Effect.timeout(statusMillis),
     Effect.mapError(({ message }) => new MoveRefused({ message: `the node does not show its cluster: ${message}` }))
   )
