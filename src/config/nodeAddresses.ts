@@ -15,6 +15,10 @@ export const hasOnlyWorkers = ({ cluster, node }: Pick<Settings, "cluster" | "no
   node.worker > 0 && cluster.listen.startsWith("unix:") && cluster.advertise === "" && cluster.discovery === "" &&
   cluster.peers.length === node.workers - 1
 
+/** True if other nodes can join, also over socket files. */
+export const admitsNodes = (settings: Pick<Settings, "cluster" | "node">): boolean =>
+  isClustered(settings.cluster) && !hasOnlyWorkers(settings)
+
 /** False if the node's cluster can only consist of its own workers. */
 export const isOnNetwork = (settings: Pick<Settings, "cluster" | "node">): boolean => {
   const { advertise, discovery, listen, peers } = settings.cluster

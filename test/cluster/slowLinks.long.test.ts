@@ -136,7 +136,8 @@ describe("on a link with 16 kB/s", () => {
   })
 
   it("a leaving node hands over a session and delayed messages that take longer than takeover_timeout", async () => {
-    const { a, b } = await linked(slow, { takeoverTimeoutMillis: 4_000 })
+    // A replica would add to the bytes that this counts.
+    const { a, b } = await linked(slow, { takeoverTimeoutMillis: 4_000, replicatesStore: false })
     const device = await a.durable("device")
     await device.subscribe("orders", 1)
     await device.disconnect()

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs"
 import { isMemorySmall } from "../../base/platform/memoryLimit.ts"
 import { chooseHolder } from "../../cluster/storeReplicas/chooseHolder.ts"
 import { StoreReplicas } from "../../cluster/storeReplicas/StoreReplicas.ts"
-import { isOnNetwork } from "../../config/nodeAddresses.ts"
+import { admitsNodes } from "../../config/nodeAddresses.ts"
 import { nodeAddressOf } from "../../config/sections/cluster.ts"
 import { moveFile } from "../../config/StoreMove.ts"
 import { dataDirOfNode } from "../../config/workerSettings.ts"
@@ -29,7 +29,7 @@ export const startStoreReplicas = Effect.fnUntraced(function* (
   { engine, journal, replication }: DurableStore,
   isRegrouping: boolean
 ) {
-  if (!isOnNetwork(settings) || (yield* RecoveryDetails) !== undefined) return undefined
+  if (!admitsNodes(settings) || (yield* RecoveryDetails) !== undefined) return undefined
   const { cluster, lifecycle, links, membership, membership: { machines, self, table } } = node
   const files = (yield* SimulatedReplicas) ?? replicaFiles(settings.node.dataDir, {
     durability: settings.store.durability === "process" ? "process" : "fsync",

@@ -5,7 +5,7 @@ import { nextRound } from "../../base/otp/beats.ts"
 import type { Supervisor } from "../../base/otp/Supervisor.ts"
 import { slowdownOf, tickMillisAt } from "../../config/crowding.ts"
 import { refuseAfterOf } from "../../config/sections/store.ts"
-import { isOnNetwork } from "../../config/nodeAddresses.ts"
+import { admitsNodes } from "../../config/nodeAddresses.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { RecoveryDetails } from "../../manage/cluster/ClusteredNode.ts"
 import { thisNode } from "../../metrics/Alerts.ts"
@@ -72,7 +72,7 @@ export const openStore = Effect.fn("openStore")(function* (
 })
 
 const openReplication = Effect.fnUntraced(function* (settings: Settings, engine: Engine | undefined) {
-  if (!isOnNetwork(settings) || (yield* RecoveryDetails) !== undefined) return undefined
+  if (!admitsNodes(settings) || (yield* RecoveryDetails) !== undefined) return undefined
   const { isPacking, ReplicationLog } = yield* Effect.promise(() => import("../../store/replication/ReplicationLog.ts"))
   return isPacking(engine) ? yield* ReplicationLog.open(engine) : undefined
 })

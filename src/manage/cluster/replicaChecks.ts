@@ -1,5 +1,6 @@
 // Finds the alerts about the replicas of stores, and says what waits in the replica of an absent member.
 import { Effect } from "effect"
+import { basename } from "node:path"
 import { bytesText, counted } from "../../base/std/text.ts"
 import { replicaKept, replicaMissing } from "../../cluster/alerts.ts"
 import type { LocatedReplica } from "../../cluster/storeReplicas/StoreReplicas.ts"
@@ -59,7 +60,7 @@ const ofKeptReplicas: AlertCheck<Parts<"clusteredNode">> = {
       })),
       ...(yield* holder.listAside).map((folder): Finding => ({
         kind: replicaKept,
-        subject: folder,
+        subject: basename(folder),
         message: "Its owner has come back with another or an older store, as after a restore. " +
           `To get its messages, run: emqttd store export --data ${folder}. Then delete the folder.`
       }))

@@ -1,7 +1,7 @@
 import { Effect } from "effect"
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
-import { join } from "node:path"
+import { basename, join } from "node:path"
 import { onTestFinished } from "vitest"
 import {
   clocksDiffer,
@@ -93,7 +93,11 @@ export const causes: ReadonlyArray<Cause> = [{
     await Effect.runPromise(holder.setAside("b@t"))
     const [folder] = await Effect.runPromise(holder.listAside)
     await scene.pass(60_000)
-    return { subject: folder, message: /store export --data /, end: () => rmSync(folder, { recursive: true }) }
+    return {
+      subject: basename(folder),
+      message: /store export --data /,
+      end: () => rmSync(folder, { recursive: true })
+    }
   }
 }, {
   kind: memberAlone,
