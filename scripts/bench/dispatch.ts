@@ -126,6 +126,12 @@ const benchmarks = new Map(Object.entries<Benchmark>({
     needs: "executable",
     command: ["scripts/bench/replicas.ts"]
   },
+  "lost-node": {
+    does: "measure the recovery of a lost node from its replica, into docs/reference/benchmarks.md",
+    variables: "CLIENTS=10000",
+    needs: "executable",
+    command: ["scripts/bench/lostNode.ts"]
+  },
   move: {
     does: "measure the move of a session with a long queue",
     variables: "MIB=1000 BYTES=16000",

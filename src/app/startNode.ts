@@ -2,6 +2,7 @@
 // settings and the adoption of dead members. The CLI uses this. Recovery brokers and most tests start only a `Broker`.
 import { Effect } from "effect"
 import type { LoadedSettings } from "../config/loadSettings.ts"
+import { AdoptsStores } from "../manage/cluster/ClusteredNode.ts"
 import { leaseOf } from "../store/shared/HeldLease.ts"
 import { Broker, type StartOptions } from "./Broker.ts"
 import { startWatchdog } from "./watchdog/startWatchdog.ts"
@@ -9,7 +10,7 @@ import { startWatchdog } from "./watchdog/startWatchdog.ts"
 export const startNode = Effect.fnUntraced(
   function* (loaded: LoadedSettings, options: StartOptions) {
     const { settings } = loaded
-    const broker = yield* Broker.start(loaded, undefined, options)
+    const broker = yield* Effect.provideService(Broker.start(loaded, undefined, options), AdoptsStores, true)
     yield* startWatchdog(broker.services)
     const { clusteredNode, engine } = broker
     if (clusteredNode === undefined) return broker

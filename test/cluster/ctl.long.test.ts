@@ -64,10 +64,9 @@ describe("emqttd ctl cluster", () => {
     assert.match(alive.stderr, /b@test: this member is alive: only a dead member can be removed/)
     b.process.signal("SIGTERM")
     await a.logged("cluster: member is dead", "node=b@test")
-    assert.deepInclude(await a.ctlInProcess("cluster", "remove", "b@test"), {
-      code: 0,
-      stdout: "removed: b@test\nmessages kept for it: 0\n"
-    })
+    const removed = await a.ctlInProcess("cluster", "remove", "b@test")
+    assert.deepInclude(removed, { code: 0 })
+    assert.match(removed.stdout, /^removed: b@test\n[^]*messages kept for it: 0\n$/)
     await c.logged("cluster: member has left", "node=b@test")
     assert.notMatch(a.process.stderr, /member is suspect/)
   })

@@ -74,7 +74,7 @@ describe("a planned restart", () => {
     await stop(b)
     b = await start("b@test")
     expect(await responseTo(b, "meter")).toBe(serverUnavailable)
-    expect((await b.ctlInProcess("cluster", "remove", "a@test")).code).toBe(0)
+    expect((await b.ctlInProcess("cluster", "remove", "a@test", "--discard")).code).toBe(0)
     expect([await responseTo(b, "valve"), await responseTo(b, "meter")]).toEqual([true, false])
   })
 

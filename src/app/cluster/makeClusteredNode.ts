@@ -18,8 +18,9 @@ import { RouteBarrier } from "../../cluster/routes/RouteBarrier.ts"
 import { clusterAdvertises, clusterListensOn } from "../../config/nodeAddresses.ts"
 import { nodeAddressOf } from "../../config/sections/cluster.ts"
 import { withClusterSocket } from "../../config/workerSettings.ts"
-import { adoptionKind } from "../../manage/cluster/Adoption.ts"
+import { type Adopter, adoptionKind } from "../../manage/cluster/Adoption.ts"
 import {
+  AdoptsStores,
   type ClusteredNode,
   type PreparedNode,
   RecoveryDetails,
@@ -84,15 +85,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
   // The record that names a worker with durable sessions may not have reached the disk before a crash.
   else for (const name of membership.machines.workers) routes.members.expect(name)
   serveWorkers(node)
-  const routeBarrier = new RouteBarrier({
-    bus: links,
-    routes: routes.routes,
-    requests: node.requests,
-    post: (task) => node.cluster.post(task),
-    now: () => services.scheduler.now
-  })
-  node.cluster.add(routeBarrier)
-  routes.barrier.set(routeBarrier)
+  const routeBarrier = startRouteBarrier(node, services)
   if (store.engine !== undefined) routes.forwarder.disk.set(yield* outboxDisk(store.engine, node, services))
   const outboxes = outboxState(store, prepared)
   yield* outboxes.restore
@@ -115,8 +108,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
     get state() {
       return lifecycle.state
     },
-    ...yield* startGate(node, services, replicated, program),
-    adopter: new SetOnce(),
+    ...yield* startGate(node, services, { program, replicated, store }),
     outboxes,
     routeBarrier,
     leaving,
@@ -136,18 +128,26 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
   }
 })
 
+const startRouteBarrier = ({ cluster, links, requests, routes }: RestoredNode, { scheduler }: ConnectionServices) => {
+  const post = (task: () => void) => cluster.post(task)
+  const barrier = new RouteBarrier({ bus: links, routes: routes.routes, requests, post, now: () => scheduler.now })
+  cluster.add(barrier)
+  routes.barrier.set(barrier)
+  return barrier
+}
+
 const startGate = Effect.fnUntraced(function* (
   node: RestoredNode,
-  { log, scheduler, settings }: ConnectionServices,
-  { records }: ReplicatedParts,
-  program: HostProgram
+  { counters, log, scheduler, settings }: ConnectionServices,
+  { program, replicated: { records }, store: { replication } }: Pick<NodeNeeds, "program" | "replicated" | "store">
 ) {
   const [adoptions, host] = [records.of(adoptionKind), yield* RecoveryHost]
-  const gate = new StoreGate(node, { adoptions, host, log, now: () => scheduler.now })
+  const adopts = host === undefined && (yield* AdoptsStores)
+  const gate = new StoreGate(node, { adoptions, adopts, counters, host, log, replication, now: () => scheduler.now })
   node.links.gate.set(gate)
   node.cluster.add(gate)
   const obeying = yield* Effect.forkScoped(obeyGate(gate, settings.node.dataDir, log, program))
-  return { gate, whenExpelled: Fiber.join(obeying) }
+  return { adopter: adopts ? new SetOnce<Adopter>() : undefined, gate, whenExpelled: Fiber.join(obeying) }
 })
 
 const listen = Effect.fnUntraced(function* ({ links, transport }: PreparedNode, { services: { settings } }: Core) {

@@ -73,7 +73,7 @@ export const prepareNode = Effect.fnUntraced(function* (
   }
   const node = yield* makeParts({ ...foundation, ...ofVersion, journal, core, epoch }, lease, data)
   yield* restoreClusterTime(node.time, store)
-  const storedMember = startedMember(former, node.links.self.name, epoch)
+  const storedMember = startedMember(former, node.links.self, store.replication?.position.commit === 0)
   const { since } = storedMember
   const { key, kind, value } = storedMemberRecord(storedMember)
   const batch = journal.putRecord(kind, key, value)

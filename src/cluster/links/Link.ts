@@ -447,6 +447,7 @@ export class Link {
       const isLocal = this.owner.secrets.length > 0 && identity.secretFile !== ""
       return this.refuseSecret(isLocal ? `${identity.name} has no cluster.secret_file, ${this.ours.name} has one` : "")
     }
+    if (!this.passesGate()) return
     const refusal = this.owner.authorize(this, identity)
     if (refusal !== undefined) return this.refuse(refusal, this.lastHeard)
     if (!this.passesGuard()) return
@@ -454,14 +455,20 @@ export class Link {
     this.say(FrameKind.Proof, proofOf(this.secret, "initiator", hello, response))
   }
 
+  /** It comes before `authorize`, because a successor must learn why a recovery broker has its name. */
+  private passesGate(): boolean {
+    const objection = this.theirs && this.owner.gate.value?.objection(this.theirs)
+    if (objection !== undefined) this.refuse(objection.code, this.lastHeard, objection.detail)
+    return objection === undefined
+  }
+
   /** Refuses the other node if it returns false. */
   private passesGuard(): boolean {
     const { ours, owner, theirs } = this
     const objection = theirs &&
-      (owner.versionObjection(theirs, peerOf(ours, theirs)) ?? owner.guard?.objection(theirs.name, theirs.standing) ??
-        owner.gate.value?.objection(theirs))
+      (owner.versionObjection(theirs, peerOf(ours, theirs)) ?? owner.guard?.objection(theirs.name, theirs.standing))
     if (objection !== undefined) this.refuse(objection.code, this.lastHeard, objection.detail)
-    return objection === undefined
+    return objection === undefined && this.passesGate()
   }
 
   private refusedAsForeign(detail: string): void {
@@ -477,7 +484,9 @@ export class Link {
     const { theirs } = this
     if (theirs === undefined) return
     this.secret = this.expected.find(({ proof }) => isProof(body, proof))?.secret
-    const refusal = this.secret === undefined ? Refusal.Secret : this.owner.authorize(this, theirs)
+    if (this.secret === undefined) return this.refuse(Refusal.Secret, this.lastHeard)
+    if (!this.passesGate()) return
+    const refusal = this.owner.authorize(this, theirs)
     if (refusal !== undefined) return this.refuse(refusal, this.lastHeard)
     if (!this.passesGuard()) return
     this.say(FrameKind.Welcome, Buffer.alloc(0))

@@ -20,6 +20,12 @@ export interface ArrivedSession extends MoveName {
   readonly isAwaited: boolean
 }
 
+export interface ListedSessions {
+  readonly count: number
+  /** Of a large number, only some. */
+  readonly clientIds: ReadonlyArray<string>
+}
+
 export interface Ownership extends RemoteSessions, BusPart, Partial<MembersListener> {
   readonly name: "gossip" | "database"
   readonly policy: OwnershipPolicy
@@ -49,6 +55,8 @@ export interface Ownership extends RemoteSessions, BusPart, Partial<MembersListe
   subscribed?(clientId: string): void
   /** True if the member is known to have a persistent session. */
   knowsSessionOn?(member: string): boolean
+  /** The persistent sessions on another member, if this node knows them. */
+  sessionsOn?(member: string): ListedSessions | undefined
   storeReplaced?(member: string): void
   /** Another ownership takes over. */
   close?(): void

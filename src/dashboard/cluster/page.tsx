@@ -34,6 +34,16 @@ const Cluster = () => (
 
 const hasReplica = ({ replica }: ClusterMember) => replica !== undefined && replica.state !== "off"
 
+const Recovery = ({ member }: { readonly member: ClusterMember }) => {
+  const waiting = member.status === "dead" ? member.replica?.waiting : undefined
+  return waiting === undefined ? null : (
+    <div class="invite">
+      <p>{t.recover(member.name, waiting.sessions, waiting.messages, replicaText(member))}</p>
+      <Command text={ctl("cluster", "remove", member.name)} />
+    </div>
+  )
+}
+
 const Nodes = () => {
   const response = useLive<JointStatus>("status")
   const { status: code, value: cluster } = useLive<ClusterStatus>("cluster")
@@ -49,6 +59,7 @@ const Nodes = () => {
       {cluster?.unreachable.map(({ address, reason }) => (
         <Paragraph key={address} class="note warn" of={t.unreachable(address, reason)} />
       ))}
+      {cluster?.members.map((member) => <Recovery key={member.name} member={member} />)}
       <Table
         stacks
         response={response}

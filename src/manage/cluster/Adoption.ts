@@ -1,15 +1,17 @@
 // The record of an adopted SQLite store, which all nodes share. It is made before the recovery broker starts, and stays
 // afterwards. So it fences the store: no copy of it gets a link again (app/cluster/adoption/StoreGate.ts).
-import { type Effect, Schema } from "effect"
+import { type Effect, Schema, Struct } from "effect"
 import { jsonCodec, type RecordKind } from "../../store/RecordKind.ts"
 import type { Refused } from "../errors.ts"
+import { Recoverable } from "./Recoverable.ts"
 
 export const Adoption = Schema.Struct({
   /** Identifies the store (`storeIdOf`). */
   name: Schema.String,
-  member: Schema.String,
-  /** The member that runs the recovery broker. */
-  host: Schema.String,
+  ...Struct.omit(Recoverable.fields, ["store"]),
+  /** `StoredMember.since`, and the number of the last commit in the adopted copy. */
+  since: Schema.Finite,
+  commit: Schema.Finite,
   /** Identifies the copy of the store that is adopted. Only that copy can continue the adoption. */
   copy: Schema.String,
   /** Where the host has this copy. Missing for a replica. */
@@ -24,6 +26,11 @@ export const Adoption = Schema.Struct({
 })
 export type Adoption = typeof Adoption.Type
 
+export const recoverableOf = (adoption: Adoption): Recoverable => ({
+  ...Struct.pick(adoption, ["member", "host", "sessions", "queued_messages", "last_commit", "currency"]),
+  store: adoption.name
+})
+
 export const adoptionKind: RecordKind<Adoption> = {
   name: "cluster_adoption",
   title: "adopted stores",
@@ -36,24 +43,6 @@ export const adoptionKind: RecordKind<Adoption> = {
   backup: "whole",
   isExpendable: true
 }
-
-/** What an adoption recovers from one copy of a member's store. */
-export const Recoverable = Schema.Struct({
-  member: Schema.String,
-  /** The `name` of its adoption. */
-  store: Schema.String,
-  /** The member that has the copy. */
-  host: Schema.String,
-  /** The sessions of clients. */
-  sessions: Schema.Int,
-  /** The messages in the queues of sessions, shared groups, bridges and message rules. */
-  queued_messages: Schema.Int,
-  /** In ms since 1970. */
-  last_commit: Schema.Finite,
-  /** "behind": the member has made later commits. "unproven": it may have. */
-  currency: Schema.Literals(["current", "unproven", "behind"])
-})
-export type Recoverable = typeof Recoverable.Type
 
 /** The question of a host to the other members. */
 export interface Proposal extends Pick<Adoption, "copy" | "member" | "name"> {
@@ -72,4 +61,7 @@ export interface Consent {
 export interface Adopter {
   /** Takes the data directory of a dead node on this machine. */
   adoptDirectory(directory: string, isDryRun: boolean): Effect.Effect<ReadonlyArray<Recoverable>, Refused>
+  /** Leaves out the members without a replica. It refuses if an absent member may hold one. */
+  adoptReplicas(members: ReadonlyArray<string>, isDryRun: boolean): Effect.Effect<ReadonlyArray<Recoverable>, Refused>
+  discardReplicas(members: ReadonlyArray<string>): Effect.Effect<void, Refused>
 }

@@ -3,7 +3,7 @@
 import { Context, type Effect, type Scope } from "effect"
 import type { ClientTls } from "../../base/platform/outbound/connect.ts"
 import type { Tcp } from "../../base/platform/Tcp.ts"
-import type { SetOnce } from "../../base/std/hooks.ts"
+import type { SetOnce, Signal } from "../../base/std/hooks.ts"
 import type { Examination } from "../../broker/listener/certificates/TlsSetup.ts"
 import type { BridgePlacement } from "../../cluster/BridgePlacement.ts"
 import type { Cluster } from "../../cluster/Cluster.ts"
@@ -33,7 +33,7 @@ import type { ClusterSettings, NodeAddress } from "../../config/sections/cluster
 import type { Settings } from "../../config/Settings.ts"
 import type { RecordKind } from "../../store/RecordKind.ts"
 import type { HandOver, StateKind, StoredState } from "../../store/StoredState.ts"
-import type { StoredMember } from "../../store/workers/storedMember.ts"
+import type { StartedMember } from "../../store/workers/storedMember.ts"
 import type { ApiHandler } from "../Principal.ts"
 import type { OtherNodes } from "../server/OtherNodes.ts"
 import type { Adopter, Adoption, Consent, Proposal } from "./Adoption.ts"
@@ -48,6 +48,9 @@ export const RecoveryDetails = Context.Reference<Partial<NodeDetails> | undefine
 export const RecoveryHost = Context.Reference<ClusteredNode | undefined>("emqttd/RecoveryHost", {
   defaultValue: () => undefined
 })
+
+/** True if the program starts an adopter when the broker has started (app/startNode.ts). */
+export const AdoptsStores = Context.Reference<boolean>("emqttd/AdoptsStores", { defaultValue: () => false })
 
 export const leavingReason = "this node leaves its cluster"
 
@@ -111,7 +114,7 @@ export interface PreparedNode {
   /** The guard reads them, and `records` changes them. */
   readonly recordTimestamps: Timestamps
   /** The record that this start writes. */
-  readonly storedMember: StoredMember & { readonly since: number }
+  readonly storedMember: StartedMember
   readonly membership: Membership
   readonly transport: ClusterTransport
   /** The router asks this for subscriptions on other nodes. */
@@ -156,13 +159,18 @@ export interface ClusteredNode extends RestoredNode {
   /** app/cluster/adoption/StoreGate.ts describes these. */
   readonly gate: LinkGate & {
     readonly closedBecause: string | undefined
+    readonly returning: {
+      readonly onDue: Signal<[member: string]>
+      unadopted(): ReadonlyArray<string>
+      isUnheard(name: string): boolean
+    }
     isUnderWay(adoption: Adoption): boolean
     consent(proposal: Proposal, host: string): Consent
   }
   /** Fails when this process may get no link any more, unless the program restarts the node by itself. */
   readonly whenExpelled: Effect.Effect<never, ClusterFailed>
-  /** Not set in a recovery broker, nor during the start. */
-  readonly adopter: SetOnce<Adopter>
+  /** Undefined without `AdoptsStores`. It is set at the end of the start. */
+  readonly adopter: SetOnce<Adopter> | undefined
   readonly outboxes: StoredState
   readonly routeBarrier: RouteBarrier
   /** Verifies that another member has committed the records of a kind with `isExpendable`. */

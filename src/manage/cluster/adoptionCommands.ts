@@ -7,7 +7,7 @@ import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
 import { namedArgument, switchFlag } from "../../base/terminal/flags.ts"
 import { plain, timeText } from "../../base/terminal/render.ts"
 import { ask, nodeClient, print, printsJson } from "../ctl/subcommand.ts"
-import type { Recoverable } from "./Adoption.ts"
+import type { Recoverable } from "./Recoverable.ts"
 
 const pollMillis = 200
 

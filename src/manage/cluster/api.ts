@@ -5,7 +5,7 @@ import { sumOf } from "../../base/std/collections.ts"
 import { type All, alone, everyone, merged, Missing, notWithWorkers } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
 import { Refused } from "../errors.ts"
-import { Recoverable } from "./Adoption.ts"
+import { Recoverable } from "./Recoverable.ts"
 
 export const ClusterMember = Schema.Struct({
   name: Schema.String,
@@ -47,7 +47,9 @@ export const ClusterMember = Schema.Struct({
    */
   replica: Schema.optionalKey(Schema.Struct({
     holder: Schema.String,
-    state: Schema.Literals(["current", "catching_up", "copying", "absent", "none", "off", "behind", "unproven"])
+    state: Schema.Literals(["current", "catching_up", "copying", "absent", "none", "off", "behind", "unproven"]),
+    /** What a removal of the absent member would recover. The queues of groups, bridges and rules count as sessions. */
+    waiting: Schema.optionalKey(Schema.Struct({ sessions: Schema.Int, messages: Schema.Int }))
   }))
 })
 
@@ -100,16 +102,23 @@ const keptFields = {
   /** The messages that are kept for the dead members, and their size. One for two workers counts twice. */
   messages: Schema.Int,
   bytes: Schema.Int,
-  /** How many of them have gone to subscriptions that match now. */
+  /** How many of them go to the sessions in a replica, or have gone to subscriptions that match now. */
   delivered: Schema.Int
 }
 
-/** `is_done` says that the delivery has ended. */
-export const KeptMessages = Schema.Struct({ ...keptFields, is_done: Schema.Boolean })
+export const KeptMessages = Schema.Struct({
+  ...keptFields,
+  /** True if the delivery has ended. */
+  is_done: Schema.Boolean,
+  /** The persistent sessions on the dead members, if this member knows them. */
+  sessions: Schema.optionalKey(Schema.Struct({ count: Schema.Int, client_ids: Schema.Array(Schema.String) }))
+})
 
 const Removal = Schema.Struct({
   /** True: the sessions that match now get the messages first. */
   deliver: Schema.optionalKey(Schema.Boolean),
+  /** True: its replica is deleted instead of adopted, and an absent holder does not prevent the removal. */
+  discard: Schema.optionalKey(Schema.Boolean),
   /** True: the response only counts the messages, and nothing changes. */
   dry_run: Schema.optionalKey(Schema.Boolean)
 })
@@ -146,7 +155,11 @@ const MembersRemoved = Schema.Struct({
   nodes: Schema.Array(Schema.Struct({ node: Schema.String, ...keptFields })),
   /** Living members that have not responded. Their messages are not counted. */
   missing: Schema.Array(Missing),
-  kinds: Schema.Array(KindOutcome)
+  kinds: Schema.Array(KindOutcome),
+  /** The members whose replicas are adopted. That can outlast the request, and the list of adoptions shows its end. */
+  replicas: Schema.Array(Recoverable),
+  /** The persistent sessions of the other members, with up to 1,000 names for each. Null if no member knows them. */
+  lost_sessions: Schema.Struct({ count: Schema.NullOr(Schema.Int), client_ids: Schema.Array(Schema.String) })
 })
 
 const AdoptionStatus = Schema.Struct({
@@ -246,8 +259,10 @@ export const ClusterApi = group("cluster", {
   })),
   HttpApiEndpoint.delete("remove", "/members/:name", { params: { name: Schema.String }, error: Refused }).pipe(
     declared({
-      summary: "Forget a dead member",
-      description: "The member must not be alive. All nodes drop the messages that they keep for it.",
+      summary: "Remove a dead member",
+      description:
+        "The member must not be alive. Its replica is adopted. Without one, all nodes drop the messages that they keep for it.",
+      waits: { seconds: 60, for: "the other nodes" },
       combining: alone
     })
   ),
@@ -257,9 +272,10 @@ export const ClusterApi = group("cluster", {
     success: MembersRemoved,
     error: Refused
   }).pipe(declared({
-    summary: "Forget a dead member, and count or deliver its messages",
+    summary: "Remove a dead member, and report what is recovered and lost",
     description:
-      "The response counts the messages that all living members keep for it. With deliver, the sessions that match now get them first. The name of a node stands for all its workers.",
+      "Its replica is adopted, unless discard is true. Without a replica, deliver gives the messages that are kept for it to the sessions that match now. The name of a node stands for all its workers.",
+    waits: { seconds: 60, for: "the other nodes" },
     combining: alone
   })),
   HttpApiEndpoint.post("adopt", "/adoptions", {

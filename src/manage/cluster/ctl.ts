@@ -4,13 +4,14 @@ import { Command } from "effect/cli"
 import { noNodeHint, permissionHint } from "../../base/platform/installation.ts"
 import { sumOf } from "../../base/std/collections.ts"
 import { formatDuration } from "../../base/std/Quantity.ts"
+import { counted } from "../../base/std/text.ts"
 import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
 import { namedArgument, readLifetime, switchFlag, textFlag } from "../../base/terminal/flags.ts"
 import { inOrder, type PlacedCommand } from "../../base/terminal/PlacedCommand.ts"
 import { aligned, plain, timeText } from "../../base/terminal/render.ts"
 import type { ApiCall } from "../ctl/NodeClient.ts"
 import { ask, askAndPrint, inHelp, nodeClient, print, printsJson, type Target } from "../ctl/subcommand.ts"
-import { adoptCommand } from "./adoptionCommands.ts"
+import { adoptCommand, awaitAdoptions, recoverableLines } from "./adoptionCommands.ts"
 import type { ClusterStatus, KindOutcome, MembersRemoved } from "./api.ts"
 import type { InviteRequest } from "./inviteMessages.ts"
 import { replicaText } from "./replicaText.ts"
@@ -292,17 +293,38 @@ const leave = Command.make(
   Command.withShortDescription("Leave the cluster")
 )
 
+const maxNames = 20
+
+const lostLines = ({ client_ids, count }: MembersRemoved["lost_sessions"], dryRun: boolean): ReadonlyArray<string> => {
+  const verb = dryRun ? "would lose" : "lost"
+  if (count === null) return [`${verb}: its sessions and their queues; no running member knows how many it had`]
+  const names = client_ids.slice(0, maxNames).map(plain)
+  const more = count > names.length ? [`and ${count - names.length} more (--json names up to 1,000)`] : []
+  return count === 0 ? [] : [
+    `${verb}: ${counted(count, "session")}, with their queues. A client that has not subscribed again misses messages.`,
+    `  ${[...names, ...more].join(", ")}`
+  ]
+}
+
 const removalLines = (response: MembersRemoved, deliver: boolean, dryRun: boolean): ReadonlyArray<string> => {
-  const { bytes, delivered, members, messages, missing, nodes } = response
-  const outcome = dryRun ? [] : deliver
+  const { bytes, delivered, lost_sessions, members, messages, missing, nodes, replicas } = response
+  const outcome = replicas.length === members.length
+    ? ["These messages go to its sessions."]
+    : dryRun
+    ? []
+    : deliver
     ? [
       `delivered: ${delivered}; dropped, because no subscription matches now: ${Math.max(0, messages - delivered)}`,
       "Sessions skip the messages that they are known to have had. Clean sessions, subscriptions with QoS 0, and",
       "clients that have subscribed again without a new connection can get some of them twice."
     ]
+    : replicas.length > 0
+    ? [`delivered: ${delivered}; dropped, because their workers have no replica: ${messages - delivered}`]
     : ["These messages are dropped. Only those for a shared group go to its other members."]
   return [
     ...members.map((one) => `${dryRun ? "would remove" : "removed"}: ${plain(one)}`),
+    ...recoverableLines(replicas, dryRun),
+    ...lostLines(lost_sessions, dryRun),
     `messages kept for it: ${messages}${messages === 0 ? "" : ` (${bytes} bytes)`}`,
     ...aligned(nodes.flatMap((one) => one.messages === 0 ? [] : [[`  on ${plain(one.node)}`, String(one.messages)]])),
     ...missing.map(({ node, reason }) => `  not counted: ${plain(node)} (${plain(reason)})`),
@@ -314,20 +336,22 @@ const removalLines = (response: MembersRemoved, deliver: boolean, dryRun: boolea
 /** Removes one member, or all workers of a node. */
 const remove = Command.make("remove", {
   name: namedArgument("node", "The name of a dead member that will not come back"),
-  deliver: switchFlag("deliver", "Deliver the messages that are kept for it to the sessions that match now"),
-  dryRun: switchFlag("dry-run", "Count the messages, list by kind what is lost, and remove nothing")
-}, ({ deliver, dryRun, name }) =>
+  deliver: switchFlag("deliver", "Without a replica, deliver its kept messages to the sessions that match now"),
+  discard: switchFlag("discard", "Give up its replica, also if the node that holds it is absent"),
+  dryRun: switchFlag("dry-run", "List what would be recovered and lost, and remove nothing")
+}, ({ deliver, discard, dryRun, name }) =>
   Effect.gen(function* () {
-    const payload = { deliver, dry_run: dryRun }
+    const payload = { deliver, dry_run: dryRun, ...discard && { discard } }
     const response = yield* ask((api) => api.cluster.removeAndReport({ params: { name }, payload }))
+    if (!dryRun) yield* awaitAdoptions(response.replicas)
     yield* print({ removed: dryRun ? null : name, ...response }, () => removalLines(response, deliver, dryRun))
   })).pipe(
     Command.withDescription(
-      "Remove a dead member on all nodes, and count the messages that they keep for it. They are dropped without --deliver."
+      "Remove a dead member on all nodes. Its sessions and messages continue on the other nodes, from the replica of its store."
     ),
     Command.withShortDescription("Remove a dead member"),
     Command.withExamples([{ command: "emqttd ctl cluster remove emqttd@10.0.0.3 --dry-run" }, {
-      command: "emqttd ctl cluster remove emqttd@10.0.0.3 --deliver"
+      command: "emqttd ctl cluster remove emqttd@10.0.0.3"
     }])
   )
 

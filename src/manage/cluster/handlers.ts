@@ -2,9 +2,12 @@
 // refuses the requests. A change runs in the turn of the cluster's actor.
 import { Effect, Fiber, Schema } from "effect"
 import { Buffer } from "node:buffer"
+import { until } from "../../base/otp/until.ts"
 import { refusalOf } from "../../base/platform/outbound/addressGuard.ts"
 import { unixPath } from "../../base/platform/Tcp.ts"
 import { ascending, sumOf } from "../../base/std/collections.ts"
+import { counted, someOf } from "../../base/std/text.ts"
+import { memberDataLost } from "../../cluster/alerts.ts"
 import { keyOf } from "../../cluster/links/Dialer.ts"
 import type { Links } from "../../cluster/links/Links.ts"
 import type { Member } from "../../cluster/membership/MemberTable.ts"
@@ -24,6 +27,7 @@ import { changedNothing, type Handlers, logChange } from "../server/Handlers.ts"
 import type { Parts } from "../server/NodeParts.ts"
 import { jsonOf, whyRefused } from "../server/OtherNodes.ts"
 import { adoptionKind } from "./Adoption.ts"
+import type { Recoverable } from "./Recoverable.ts"
 import {
   type ClusterApi,
   type ClusterMember,
@@ -35,7 +39,6 @@ import {
 import { whyUnlinked } from "./checks.ts"
 import { type ClusteredNode, describeHeld, type HeldState, isInMinority } from "./ClusteredNode.ts"
 import { localRecords } from "./localRecords.ts"
-import { requireVersion } from "./requireVersion.ts"
 import { isVacant, openVacancies, vacancyKind } from "./Vacancy.ts"
 
 type Needs = Parts<
@@ -79,18 +82,20 @@ export const handlers: Handlers<typeof ClusterApi, Needs> = (node) => {
     remove: Effect.fnUntraced(function* ({ params: { name } }) {
       const clusteredNode = yield* clustered
       yield* logChange(node, "cluster: asked to remove a member", { node: name })
-      yield* removeWithVacancy(node, clusteredNode, name)
+      const { lost_sessions: { client_ids, count } } = yield* removeMembers(node, clusteredNode, name, {})
+      // This response has no body that could say so.
+      const message = `Its removal has lost ${counted(count ?? 0, "session")}: ${someOf(client_ids)}`
+      if (count) node.log.alerts.report(memberDataLost, name, message)
     }),
     removeAndReport: Effect.fnUntraced(function* ({ params: { name }, payload }) {
       const clusteredNode = yield* clustered
-      const { deliver = false, dry_run = false } = payload
-      yield* dry_run ? changedNothing : logChange(node, "cluster: asked to remove a member", { node: name, deliver })
+      const { deliver = false, discard = false, dry_run = false } = payload
+      const fields = { node: name, deliver, ...discard && { discard } }
+      yield* dry_run ? changedNothing : logChange(node, "cluster: asked to remove a member", fields)
       return yield* removeMembers(node, clusteredNode, name, payload)
     }),
     adopt: Effect.fnUntraced(function* ({ payload: { directory, dry_run: isDryRun = false } }) {
-      const { adopter: { value: adopter } } = yield* clustered
-      if (adopter === undefined) return yield* refuse("this node is still starting")
-      yield* requireVersion(node, "an adoption", { isDryRun })
+      const adopter = yield* Effect.flatMap(clustered, adopterOf)
       yield* isDryRun ? changedNothing : logChange(node, "cluster: asked to adopt a directory", { directory })
       return { stores: yield* adopter.adoptDirectory(directory, isDryRun) }
     }),
@@ -160,7 +165,8 @@ export const clusterStatus = (
   }
   const replicaOf = (name: string) => {
     const replica = clusteredNode.storeReplicas?.replicaOf(name)
-    return replica && { replica }
+    const { waiting } = clusteredNode.storeReplicas?.replicas.find(({ owner }) => owner === name) ?? {}
+    return replica && { replica: { ...replica, ...waiting && !links.peers.has(name) && { waiting } } }
   }
   const linked = new Set([...links.peers.keys()].map((name) => table.get(name)?.address))
   return {
@@ -280,53 +286,97 @@ interface Responses {
 }
 
 /**
- * Removes a dead member, or all workers of a dead node. It first asks all living members what they keep for it, and can
- * make them deliver these messages.
+ * Removes a dead member, or all workers of a dead node. A member with a replica is adopted, and its recovery broker then
+ * leaves. For the others, the living members can first deliver the messages that they keep.
  * Invariant: with `deliver`, nothing is removed before every living member has done so.
  */
 export const removeMembers = Effect.fnUntraced(function* (
   node: Parts<"builtIn" | "clusteredNode" | "engine" | "services">,
   clusteredNode: ClusteredNode,
   name: string,
-  { deliver = false, dry_run = false }: Removal
+  { deliver = false, discard = false, dry_run = false }: Removal
 ): Effect.fn.Return<MembersRemoved, Refused> {
+  const { membership, otherNodes, storeReplicas } = clusteredNode
+  const adoptions = node.builtIn.records.of(adoptionKind)
   const vacant = openVacancies(node.builtIn.records.of(vacancyKind)).map((one) => one.name)
-  const named = membersCalled([...new Set([...clusteredNode.otherNodes.members(), ...vacant])], name)
+  const owners = storeReplicas?.replicas.map(({ owner }) => owner) ?? []
+  const underWay = [...adoptions.all()].flatMap((one) => clusteredNode.gate.isUnderWay(one) ? one.member : [])
+  const named = membersCalled([...new Set([...otherNodes.members(), ...vacant, ...owners, ...underWay])], name)
   const members = named.filter((member) => !isAdopted(node, clusteredNode, member))
-  yield* requireDead(clusteredNode, members)
+  const isMember = (member: string) => membership.all.some((one) => one.name === member)
+  const hasOnlyStore = (member: string) => !isMember(member) && [...owners, ...underWay].includes(member)
+  yield* requireDead(clusteredNode, members.filter((member) => !underWay.includes(member) && !hasOnlyStore(member)))
+  const adopter = clusteredNode.adopter && (yield* adopterOf(clusteredNode))
   const giveUpAt = performance.now() + longestMillis
+  const waitUntil = (holds: () => boolean) =>
+    Effect.timeoutOption(until(holds, pollMillis), Math.max(0, giveUpAt - performance.now()))
   // The first request to a node can take long, because the node loads the code of its API then.
-  const counted = yield* Effect.repeat(askKeepers(clusteredNode, members, false), {
+  const all = yield* Effect.repeat(askKeepers(clusteredNode, members, false), {
     until: ({ missing }) => missing.length === 0,
     times: 2
   })
-  if (deliver) yield* requireAble(counted)
-  const { keepers, missing } = deliver && !dry_run ? yield* deliverAll(clusteredNode, members, giveUpAt) : counted
-  const kinds = members.length === 0 ? [] : outcomesOfStores(node, members)
-  if (!dry_run) {
-    yield* Effect.forEach(named, (member) => removeWithVacancy(node, clusteredNode, member), { discard: true })
+  if (deliver) yield* requireAble(all)
+  const replicas = discard || adopter === undefined ? [] : yield* adopter.adoptReplicas(members, dry_run)
+  const lost = members.filter((member) => !replicas.some((one) => one.member === member))
+  const ofLost = replicas.length === 0 ? all : yield* askKeepers(clusteredNode, lost, false)
+  if (discard && !dry_run && adopter !== undefined) {
+    yield* adopter.discardReplicas(members)
+    yield* waitUntil(() => !members.some((member) => membership.present.includes(member)))
   }
+  const delivers = deliver && !dry_run
+  const { keepers, missing } = delivers ? yield* deliverAll(clusteredNode, lost.filter(isMember), giveUpAt) : ofLost
+  const kinds = members.length === 0 ? [] : outcomesOfStores(node, lost, replicas)
+  if (!dry_run) {
+    for (const member of named) {
+      if (lost.includes(member) && !hasOnlyStore(member)) yield* removeMember(clusteredNode, member)
+      node.builtIn.records.of(vacancyKind).remove(member)
+    }
+    yield* waitUntil(() => replicas.every(({ store }) => (adoptions.find(store)?.state ?? "running") !== "running"))
+  }
+  // The recovery brokers get all messages for their members.
+  const nodes = (replicas.length === 0 ? keepers : all.keepers).map(({ bytes, messages, node: keeper }) => {
+    const own = keepers.find((one) => one.node === keeper)
+    const dropped = (own?.messages ?? 0) - (own?.delivered ?? 0)
+    return { node: keeper, messages, bytes, delivered: Math.max(0, messages - dropped) }
+  })
   return {
     members: named,
-    messages: sumOf(keepers, ({ messages }) => messages),
-    bytes: sumOf(keepers, ({ bytes }) => bytes),
-    delivered: sumOf(keepers, ({ delivered }) => delivered),
-    nodes: keepers.map(({ bytes, delivered, messages, node }) => ({ node, messages, bytes, delivered })),
+    messages: sumOf(nodes, ({ messages }) => messages),
+    bytes: sumOf(nodes, ({ bytes }) => bytes),
+    delivered: sumOf(nodes, ({ delivered }) => delivered),
+    nodes,
     missing,
-    kinds
+    kinds,
+    replicas,
+    lost_sessions: awaitsAdoption(node, lost) ? noSessions : lostSessions(ofLost)
   }
 })
 
-/** Nobody can count what the store of a dead member has. */
+const adopterOf = ({ adopter }: ClusteredNode) =>
+  adopter?.value === undefined ? Effect.fail(refuse("this node is still starting")) : Effect.succeed(adopter.value)
+
+const noSessions = { count: 0, client_ids: [] }
+
+/** A member that has restarted since does not know the sessions, and one that was cut off may lack some. */
+const lostSessions = ({ keepers }: Responses): MembersRemoved["lost_sessions"] =>
+  keepers.flatMap(({ sessions }) => sessions ?? []).toSorted((one, other) => other.count - one.count)[0] ??
+    { count: null, client_ids: [] }
+
+const awaitsAdoption = ({ engine }: Parts<"engine">, members: ReadonlyArray<string>): boolean =>
+  members.every((name) => leaseOf(engine)?.watch.row(name) !== undefined)
+
+/** Nobody can count all that the store of a dead member has. */
 const outcomesOfStores = (
-  { clusteredNode, engine, services }: Parts<"clusteredNode" | "engine" | "services">,
-  members: ReadonlyArray<string>
+  node: Parts<"clusteredNode" | "engine" | "services">,
+  members: ReadonlyArray<string>,
+  replicas: ReadonlyArray<Recoverable>
 ) => {
-  const willBeAdopted = members.every((name) => leaseOf(engine)?.watch.row(name) !== undefined)
+  const { clusteredNode, services } = node
   const hasSchema = members.some((name) => clusteredNode?.introductions.details.get(name)?.schema)
+  const store = replicas.length === 0 ? "its store" : `the store of ${members.join(", ")}`
   const own = {
     lost: true,
-    reason: `only its store has this${hasSchema ? ", and a removal prevents the adoption" : ""}`
+    reason: `only ${store} has this${hasSchema ? ", and a removal prevents the adoption" : ""}`
   }
   const copied = { lost: false, reason: "the members have copies, except of changes that never reached them" }
   const adopted = { lost: false, reason: "its store waits for the adoption" }
@@ -334,19 +384,14 @@ const outcomesOfStores = (
   const streams = new Set(members.flatMap((name) => [...services.streams.sources.remote.value?.streamsOf(name) ?? []]))
   const history = streams.size === 0 ? own : { ...own, reason: `${own.reason} (streams: ${[...streams].join(", ")})` }
   const ofKind = (kind: StateKind) => shared.includes(kind) ? copied : kind === "streams" ? history : own
-  return stateKinds.map((kind) => ({ kind, count: null, ...willBeAdopted ? adopted : ofKind(kind) }))
+  const ofReplica = () => ({ lost: false, reason: "its replica has this" })
+  const outcome = members.length === 0 ? ofReplica : awaitsAdoption(node, members) ? () => adopted : ofKind
+  return stateKinds.map((kind) => ({ kind, count: null, ...outcome(kind) }))
 }
 
 /** True if only the vacancy of the member is left. */
 const isAdopted = ({ builtIn }: Parts<"builtIn">, { membership, routes }: ClusteredNode, name: string): boolean =>
   isVacant(builtIn.records.of(vacancyKind), name) && membership.status(name) === undefined && !routes.others().has(name)
-
-const removeWithVacancy = Effect.fnUntraced(
-  function* (node: Parts<"builtIn">, clusteredNode: ClusteredNode, name: string) {
-    if (!isAdopted(node, clusteredNode, name)) yield* removeMember(clusteredNode, name)
-    node.builtIn.records.of(vacancyKind).remove(name)
-  }
-)
 
 export const removeMember = Effect.fnUntraced(function* (clusteredNode: ClusteredNode, name: string) {
   const error = yield* inClusterTurn(clusteredNode, () => clusteredNode.membership.remove(name))
@@ -366,9 +411,19 @@ const keptMessages = Effect.fnUntraced(function* (
     is_done: deliver && redelivery.request(members),
     messages: sumOf(members, (member) => forwarder.pendingFor(member).messages),
     bytes: sumOf(members, (member) => forwarder.pendingFor(member).bytes),
-    delivered: sumOf(members, (member) => redelivery.deliveredOf(member))
+    delivered: sumOf(members, (member) => redelivery.deliveredOf(member)),
+    ...!deliver && sessionsOn(clusteredNode, members)
   }))
 })
+
+const sessionsOn = ({ takeover: { ownership } }: ClusteredNode, members: ReadonlyArray<string>) => {
+  const lists = members.flatMap((member) => ownership.sessionsOn?.(member) ?? [])
+  const sessions = {
+    count: sumOf(lists, ({ count }) => count),
+    client_ids: lists.flatMap(({ clientIds }) => clientIds)
+  }
+  return lists.length === members.length && { sessions }
+}
 
 const requireDead = Effect.fnUntraced(function* ({ membership }: ClusteredNode, members: ReadonlyArray<string>) {
   for (const member of members) {

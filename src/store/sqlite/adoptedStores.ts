@@ -4,6 +4,7 @@ import { Effect, Option, Schema } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { createDataFolder, readDataFile, replaceDataFile, syncFolder } from "../../base/platform/dataFiles.ts"
+import { readJson } from "../../base/platform/json/readJson.ts"
 import type { StoreFailure } from "../Engine.ts"
 import { storeFile } from "../openEngine.ts"
 import { readStoredMember, storeIdOf } from "../workers/storedMember.ts"
@@ -16,10 +17,10 @@ type Mark = typeof Mark.Type
 
 const markOf = (directory: string): string => `${storeFile(directory)}.adopted`
 const folderPrefix = "adopted-"
-const decode = Schema.decodeUnknownOption(Schema.fromJsonString(Mark))
+const decode = Schema.decodeUnknownOption(Mark)
 
 export const readAdoptedMark = (directory: string): Effect.Effect<Mark | undefined, StoreFailure> =>
-  attempt(markOf(directory), () => Option.getOrUndefined(decode(readDataFile(markOf(directory)))))
+  attempt(markOf(directory), () => Option.getOrUndefined(decode(readJson(readDataFile(markOf(directory)) ?? "null"))))
 
 export const markAdopted = (directory: string, mark: Mark): Effect.Effect<void, StoreFailure> =>
   attempt(markOf(directory), () => {

@@ -26,23 +26,33 @@ const StoredMember = Schema.Struct({
   /** Identifies the store: the epoch of its first start, or of the first one after a restore. 0 if unknown. */
   since: Schema.Union([Schema.Finite, Schema.Literal("restored")]),
   /** The name of the member at `since`, if it has changed. */
-  origin: Schema.optionalKey(Schema.String)
+  origin: Schema.optionalKey(Schema.String),
+  /** The first start after a restore or an import. The operator has chosen this store, so older replicas do not count. */
+  chosen: Schema.optionalKey(Schema.Union([Schema.Finite, Schema.Literal("restored")]))
 })
 export type StoredMember = typeof StoredMember.Type
 
 const decode = Schema.decodeUnknownOption(Schema.fromJsonString(StoredMember))
 
-export const storedMemberRecord = ({ epoch, name, origin, since }: StoredMember): RecordRow => ({
+export const storedMemberRecord = ({ chosen, epoch, name, origin, since }: StoredMember): RecordRow => ({
   kind: storedMemberKind,
   key: "member",
-  value: Buffer.from(JSON.stringify({ name, epoch, since, origin: origin === name ? undefined : origin }))
+  value: Buffer.from(JSON.stringify({ name, epoch, since, origin: origin === name ? undefined : origin, chosen }))
 })
 
-/** The record after a start with this name and epoch. */
-export const startedMember = (former: StoredMember | undefined, name: string, epoch: number) =>
-  former === undefined || former.since === "restored"
-    ? { name, epoch, since: epoch }
-    : { ...former, name, epoch, since: former.since, origin: former.origin ?? former.name }
+export type StartedMember = StoredMember & { readonly since: number; readonly chosen?: number }
+
+/** The record after a start. `isUnnumbered`: the store has no numbered commit, as after an import. */
+export const startedMember = (
+  former: StoredMember | undefined,
+  { epoch, name }: Pick<StoredMember, "epoch" | "name">,
+  isUnnumbered: boolean
+): StartedMember => {
+  if (former === undefined) return { name, epoch, since: epoch }
+  if (former.since === "restored") return { name, epoch, since: epoch, chosen: epoch }
+  const chosen = isUnnumbered || former.chosen === "restored" ? epoch : former.chosen
+  return { name, epoch, since: former.since, origin: former.origin ?? former.name, ...chosen && { chosen } }
+}
 
 /** All copies of a store have the same text, and no other store has it. */
 export const storeIdOf = ({ name, origin = name, since }: StoredMember): string => `${origin} ${since}`

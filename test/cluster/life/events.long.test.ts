@@ -123,13 +123,13 @@ const stories: ReadonlyArray<Story> = [{
 }, {
   name: "lost disk",
   events: {
-    "A node returns with an empty disk": async ({ a, b, c, life, mode }) => {
+    "A node returns with an empty disk": async ({ a, b, c, life }) => {
       await c.ctl("tenants", "add", "acme")
       assert.isTrue((await life.ctl(a, "usage", "list")).complete)
       await restart(life, c, "SIGKILL", () => fs.rmSync(c.data, { recursive: true }))
       for (const node of [a, b, c]) {
-        const isRight = async () => (await life.ctl(node, "usage", "list")).complete === (mode === "database")
-        await eventually("the usage says whether it is complete", isRight, patience)
+        const isRight = async () => (await life.ctl(node, "usage", "list")).complete
+        await eventually("the usage is complete", isRight, patience)
       }
     }
   }

@@ -6,6 +6,7 @@ import type { StoreCopy } from "../../../src/app/cluster/adoption/StoreCopy.ts"
 import type { Changes, Engine } from "../../../src/store/Engine.ts"
 import { openMemory } from "../../../src/store/MemoryEngine.ts"
 import type { Mark, ReplicaFiles } from "../../../src/store/replication/ReplicaFiles.ts"
+import { rule } from "../../support/invariants/rule.ts"
 import type { World } from "./World.ts"
 
 /** The committed rows of a store, on a disk or in the shared database. */
@@ -41,6 +42,8 @@ export class Disk {
   slowness = 0
   /** As in store/sqlite/adoptedStores.ts. */
   mark: { readonly store: string; readonly copy: string } | undefined
+  /** Called before a complete replica is deleted. */
+  onRemove: (replica: StoreContent, owner: string) => void = () => {}
   private readonly world: World
   readonly content = new StoreContent()
   /** The replicas of other stores, by their folders. An unfinished snapshot has no mark. */
@@ -57,7 +60,9 @@ export class Disk {
   open(content = this.content): Engine {
     const { wait } = this
     const slowly = (write: () => void) => Effect.flatMap(wait, () => Effect.andThen(Effect.sync(write), wait))
+    const markOf = () => [...this.replicas.values()].find((one) => one.content === content)?.mark
     const writePacked = (batch: Uint8Array) => {
+      rule(markOf()?.isSealed !== true, "a sealed replica takes no batch")
       const [changes, now, { message = 0, session = 0 } = {}] = deserialize(batch)
       Effect.runSync(content.write(changes, now))
       const { highest } = content
@@ -69,7 +74,10 @@ export class Disk {
     return Object.assign(Object.create(content.engine), {
       highest: { ...content.highest },
       commit: (changes: Changes, now: number) =>
-        Effect.flatMap(wait, () => Effect.flatMap(content.write(changes, now), () => wait)),
+        Effect.flatMap(wait, () => {
+          rule(markOf()?.isSealed !== false, "a replica is sealed before its adoption")
+          return Effect.flatMap(content.write(changes, now), () => wait)
+        }),
       packed: {
         last: content.last && pack(...content.last),
         pack,
@@ -98,7 +106,12 @@ export class Disk {
       }),
     open: (folder) => Effect.sync(() => this.open(this.replicas.get(folder).content)),
     mark: (folder, mark) => Effect.map(this.wait, () => void (this.replicas.get(folder).mark = mark)),
-    remove: (folder) => Effect.map(this.wait, () => void this.replicas.delete(folder)),
+    remove: (folder) =>
+      Effect.suspend(() => {
+        const { content, mark } = this.replicas.get(folder)
+        if (mark !== undefined) this.onRemove(content, mark.owner)
+        return Effect.map(this.wait, () => void this.replicas.delete(folder))
+      }),
     setAside: (folder) =>
       Effect.sync(() => {
         this.setAside.set(folder, this.replicas.get(folder))
@@ -122,7 +135,7 @@ export class Disk {
     const copy = this.mark?.copy || directory
     const open = Effect.sync(() => this.open())
     const claim = (store: string) => Effect.sync(() => void (this.mark = { store, copy }))
-    return { copy, directory, claim, open, read: open, remove: Effect.void }
+    return { copy, directory, claim, open, read: (use) => Effect.flatMap(open, use) }
   }
 
   private readonly wait = Effect.callback<void>((resume) => {

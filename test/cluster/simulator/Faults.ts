@@ -1,9 +1,11 @@
 // The faults of a run. Each one begins at once and ends by itself.
 import { adoptionKind } from "../../../src/manage/cluster/Adoption.ts"
 import { databaseHost } from "./DatabaseServer.ts"
+import type { Disk } from "./Disk.ts"
 import { LostDisk } from "./LostDisk.ts"
 import type { Machine, Site } from "./Machine.ts"
-import { type Fault, longFaults } from "./modes.ts"
+import { type Fault, longFaults, lossesOfADisk } from "./modes.ts"
+import { hasCurrentReplica } from "./replicaInvariants.ts"
 import type { Cause } from "./RunHistory.ts"
 import type { World } from "./World.ts"
 
@@ -16,7 +18,7 @@ const faultsOfAMachine: ReadonlyArray<Fault> = [
   "power failure",
   "machine stop",
   "long stop",
-  "salvaged disk"
+  ...lossesOfADisk
 ]
 
 /** These can meet a node while it adopts another one. */
@@ -43,6 +45,7 @@ export class Faults {
   private readonly world: World
   /** Machines that are down, frozen or stopping. */
   private readonly halted = new Set<Machine>()
+  private snapshots = new Map<Machine, Disk>()
 
   constructor(site: Site, machines: ReadonlyArray<Machine>) {
     this.site = site
@@ -63,6 +66,11 @@ export class Faults {
       history.faults.push(world.now)
       this.cause(fault, machine, done)
     })
+  }
+
+  /** A rolled-back disk returns to this moment. */
+  takeSnapshots(): void {
+    this.snapshots = new Map(this.machines.map((machine) => [machine, machine.disk.clone()]))
   }
 
   private whenRunning(machines: ReadonlyArray<Machine>, ifLost: () => void, run: () => void): void {
@@ -174,18 +182,22 @@ export class Faults {
         this.strikeAdopter(faultsOfAnAdopter)
         return this.cause("lost machine", machine, done)
       case "lost machine":
+        if (database === undefined && workers.every(hasCurrentReplica)) return this.loseAndRemove(machine, done)
         return this.lose(machine, done)
       case "salvaged disk":
         if (world.chance(0.4)) this.strikeAdopter(faultsOfAHost)
         return this.salvage(machine, done)
-      case "replaced disk": {
-        // The backup node first waits for the returned node to publish the wills.
-        const back = this.halt(machine, () => void world.after(25_000, done))
-        machine.losePower()
-        history.lostDisks.push(new LostDisk(machine, this.startingWith(machine).slice(1), world.now))
-        machine.replaceDisk()
-        return later(() => machine.start(back))
-      }
+      case "replaced disk":
+        return this.replaceDisks(machine, millis(), (worker) => worker.replaceDisk(), done)
+      case "rolled-back disk":
+        if (!workers.every(hasCurrentReplica)) return this.cause("power failure", machine, done)
+        // The holder reports its position when the link has ended, and no rollback is faster than that.
+        return this.replaceDisks(
+          machine,
+          8_000 + millis(),
+          (one) => one.disk = this.snapshots.get(one) ?? one.disk,
+          done
+        )
       case "leave":
         return this.leave([machine], done)
       case "two leave":
@@ -255,9 +267,55 @@ export class Faults {
     this.machines = this.machines.filter((other) => other !== machine)
     history.outage(machine.name)
     history.lost.set(machine.name, world.now)
-    if (database === undefined) history.lostDisks.push(new LostDisk(machine, this.machines, world.now))
+    if (database === undefined) {
+      history.emptied.push({ node: machine.name, at: world.now })
+      history.lostDisks.push(new LostDisk(machine, this.machines, world.now))
+    }
     // The other nodes need this time to notice it and to publish the wills.
     world.after(database === undefined ? 30_000 : 12_000, done)
+  }
+
+  /** Nothing excuses a loss, because the replicas are current. */
+  private loseAndRemove(machine: Machine, done: () => void): void {
+    const { site: { history }, world } = this
+    const { workers } = machine
+    this.machines = this.machines.filter((other) => !workers.includes(other))
+    for (const worker of workers) {
+      worker.losePower()
+      history.outage(worker.name)
+      history.lost.set(worker.name, world.now)
+    }
+    history.count("load", "machines lost with current replicas")
+    if (world.chance(0.4)) this.strikeAdopter(faultsOfAHost)
+    const operator = world.pick(this.machines)
+    const remove = () => operator.remove(machine.name.replace(/-\d+@/, "@"), {}, () => {})
+    const removeUntilBegun = () => {
+      const begun = (one: Machine) => one.broker?.builtIn.records.of(adoptionKind).size === workers.length
+      if (this.machines.some(begun)) return this.whenAdopted(() => void world.after(15_000, done))
+      if (operator.broker !== undefined) remove()
+      world.after(2_000, removeUntilBegun)
+    }
+    world.after(world.spread(5_000, 45_000), removeUntilBegun)
+  }
+
+  /** The machine loses its power, and returns with other disks. */
+  private replaceDisks(machine: Machine, downMillis: number, replace: (worker: Machine) => void, done: () => void) {
+    const { site: { history }, world } = this
+    const { workers } = machine
+    const others = this.machines.filter((other) => !workers.includes(other))
+    // The backup node first waits for the returned node to publish the wills.
+    const back = afterAll(workers.length, () => void world.after(25_000, done))
+    const unreplicated = workers.filter((worker) => !hasCurrentReplica(worker))
+    if (unreplicated.length === 0) history.count("load", "disks replaced with current replicas")
+    if (unreplicated.length === 0 && world.chance(0.3)) this.strikeAdopter(["crash during moves", "freeze"])
+    for (const worker of workers) worker.losePower()
+    for (const worker of unreplicated) history.lostDisks.push(new LostDisk(worker, others, world.now))
+    for (const worker of workers) {
+      const started = this.halt(worker, back)
+      history.emptied.push({ node: worker.name, at: world.now })
+      replace(worker)
+      world.after(downMillis + world.between(0, 300), () => worker.start(started))
+    }
   }
 
   /** The machine is lost, and the operator gives its disk to another node. A copy of that disk may start later. */
@@ -272,6 +330,7 @@ export class Faults {
     const reappear = () => {
       const back = afterAll(workers.length, done)
       for (const end of ends) end()
+      for (const { name } of workers) history.emptied.push({ node: name, at: world.now })
       this.machines = [...this.machines, ...workers]
       for (const worker of workers) worker.start(this.halt(worker, back))
     }

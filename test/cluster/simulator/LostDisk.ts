@@ -1,8 +1,10 @@
 // What lay on one disk alone at the moment when that disk was lost. Only this is covered by the excuse "lost disk".
 // It reads the rows of the stores.
 import { nowhere } from "../../../src/cluster/forward/Entry.ts"
-import { outboxKind, parseOutboxKey } from "../../../src/cluster/forward/outboxRecords.ts"
+import { messagesOf } from "../../../src/cluster/forward/forwardFrames.ts"
+import { outboxEntry, outboxKind, parseOutboxKey } from "../../../src/cluster/forward/outboxRecords.ts"
 import { groupOfRow } from "../../../src/broker/session/groups/SubQueue.ts"
+import { TopicTable } from "../../../src/mqtt/TopicTable.ts"
 import type { Sent } from "./Client.ts"
 import type { Machine } from "./Machine.ts"
 
@@ -17,7 +19,7 @@ const queuesOn = ({ disk: { content: { engine } } }: Machine): ReadonlyArray<[st
 
 const recordsOn = ({ disk: { content: { engine } } }: Machine) =>
   [...engine.records.values()].flatMap((rows) => [...rows.values()])
-    .map(({ key, kind, value }) => ({ key, kind, text: textOf(value) }))
+    .map(({ key, kind, value }) => ({ key, kind, text: textOf(value), value }))
 
 /** A row that the peer has acknowledged stays on disk until the next commit, but is not kept any more. */
 const keptOn = (machine: Machine, peer: string) => {
@@ -30,9 +32,21 @@ const keptOn = (machine: Machine, peer: string) => {
   })
 }
 
+const topics = new TopicTable({ slots: 256, maximumBytes: 256 })
+
+/** The bytes after the last message of an outbox's row can look like digits, so that row is decoded. */
+const payloadsIn = (value: Uint8Array): ReadonlyArray<string> =>
+  Array.from(
+    messagesOf(outboxEntry(nowhere, value, topics, 0, { nameOf: () => "", numberOf: () => 0 }), topics),
+    ({ payload }) => textOf(payload)
+  )
+
 /** A record can have several messages. The next PUBLISH begins with a byte that looks like a digit. */
-const mentions = ({ text }: { readonly text: string }, { payload }: Sent) =>
-  text.includes(payload) && new RegExp(`${payload}(?!\\d(?![^]\\0))`).test(text)
+const mentions = ({ kind, text, value }: ReturnType<typeof recordsOn>[number], { payload }: Sent) =>
+  text.includes(payload) &&
+  (kind === outboxKind
+    ? payloadsIn(value).some((one) => one.endsWith(payload))
+    : new RegExp(`${payload}(?!\\d(?![^]\\0))`).test(text))
 
 /** An entry of an outbox is either for the shared groups that it names, or for sessions. */
 const isFor = ({ text }: { readonly text: string }, receivers: ReadonlyArray<string>) =>

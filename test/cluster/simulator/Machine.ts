@@ -12,6 +12,9 @@ import { type LoadedSettings, withoutSources } from "../../../src/config/loadSet
 import type { Settings } from "../../../src/config/Settings.ts"
 import { assignmentSource } from "../../../src/config/SettingsSource.ts"
 import { workerDirectory, workerSettings } from "../../../src/config/workerSettings.ts"
+import type { Removal } from "../../../src/manage/cluster/api.ts"
+import { removeMembers } from "../../../src/manage/cluster/handlers.ts"
+import { AdoptsStores } from "../../../src/manage/cluster/ClusteredNode.ts"
 import { noProgram } from "../../../src/manage/feature/HostProgram.ts"
 import { logSink } from "../../../src/metrics/logSink.ts"
 import { until } from "../../../src/base/otp/until.ts"
@@ -21,6 +24,7 @@ import { Disk, StoreContent } from "./Disk.ts"
 import type { Network } from "./Network.ts"
 import { observe } from "./observe.ts"
 import { simulated } from "./platform.ts"
+import { mayDelete, watchCommits } from "./replicaInvariants.ts"
 import type { RunHistory } from "./RunHistory.ts"
 import { Process } from "./World.ts"
 
@@ -33,6 +37,10 @@ export interface Site {
   readonly history: RunHistory
   /** Undefined: gossip decides who owns a session. */
   readonly database: Database | undefined
+  /** False: `cluster.replicate_store` is off. */
+  readonly hasReplicas?: boolean
+  /** True after a removal with `discard`. */
+  hasDiscarded?: boolean
   /** More settings of each node, by their keys. */
   readonly flags?: Record<string, unknown>
   /** Set if the nodes apply stored settings. It gives the settings of a node that has none. */
@@ -64,7 +72,8 @@ const flagsOf = (name: string, { network: { world } }: Site) => ({
   "listeners.tcp.port": mqttPort
 })
 
-const clusterFlagsOf = (name: string, { database, names }: Site) => ({
+const clusterFlagsOf = (name: string, { database, hasReplicas = true, names }: Site) => ({
+  "cluster.replicate_store": hasReplicas,
   "cluster.secret": "the secret of the simulated cluster",
   "cluster.listen": `${hostOf(name)}:4370`,
   "cluster.advertise": `${hostOf(name)}:4370`,
@@ -148,9 +157,16 @@ export class Machine {
     this.run(Effect.match(begun, { onSuccess: () => undefined, onFailure: ({ message }) => message }), done)
   }
 
+  /** Like `emqttd ctl cluster remove`, without its wait for long adoptions. `done` gets the response or the refusal. */
+  remove(name: string, options: Removal, done: (outcome) => void): void {
+    const { broker } = this
+    this.site.hasDiscarded ||= options.discard
+    this.run(Effect.catch(removeMembers(broker, broker.clusteredNode, name, options), Effect.succeed), done)
+  }
+
   /** The next start has an empty data directory. Its epoch is still higher, as with a clock that is set. */
   replaceDisk(): void {
-    const folder = `/nonexistent/${this.name}`
+    const folder = `/nonexistent/${hostOf(this.name)}`
     this.disk = new Disk(this.site.network.world)
     for (const file of simulated.files.keys()) if (file.startsWith(`${folder}/`)) simulated.files.delete(file)
   }
@@ -229,6 +245,7 @@ export class Machine {
   host(broker: Broker): Effect.Effect<void, never, Scope.Scope> {
     const { history, network: { world } } = this.site
     this.brokers.set(broker, observe(broker, history, world))
+    watchCommits(broker, (name) => machines.get(name), (text) => history.errors.push(text))
     this.site.onBroker?.(broker)
     if (broker.currentSettings.node.name !== this.name) {
       history.count("load", "recovery brokers")
@@ -262,9 +279,16 @@ export class Machine {
         this.setAside.push(this.disk.content)
         Object.assign(this.disk, { content: new StoreContent(), mark: undefined })
       }
+      this.disk.onRemove = (replica, owner) => {
+        if (site.hasDiscarded || mayDelete(replica, machines.get(owner), this)) return
+        site.history.errors.push(`${name} deletes a replica of ${owner} that no store has replaced`)
+      }
       simulated.disks.set(loaded.settings.node.dataDir, this.disk)
       const start = Broker.start(settings, engine, { program: { ...noProgram, restart: () => this.restart() } })
-        .pipe(Effect.provideService(SimulatedReplicas, this.disk.replicaFiles))
+        .pipe(
+          Effect.provideService(SimulatedReplicas, this.disk.replicaFiles),
+          Effect.provideService(AdoptsStores, true)
+        )
       const broker = this.broker = yield* Effect.provideService(start, AwaitWorkers, () => this.awaitWorkers())
       if (broker.clusteredNode !== undefined) yield* StoreAdopter.start(broker, broker.clusteredNode)
       return

@@ -11,6 +11,7 @@ import { Machine, type Site } from "./Machine.ts"
 import { type Fault, longFaults, type Mode } from "./modes.ts"
 import type { Network } from "./Network.ts"
 import { enter, scaleDown } from "./platform.ts"
+import { checkReplicas } from "./replicaInvariants.ts"
 import { RunHistory } from "./RunHistory.ts"
 import { shortTimeouts } from "./scales.ts"
 import { World } from "./World.ts"
@@ -43,7 +44,7 @@ export class Run {
   /** All clients that roam. */
   readonly clients: Array<Client> = []
   /**
-   * False in a run that loses a disk, unless a load asks for it. The broker drops such a message if it was sent to the
+   * False in a run that loses a disk without a replica, unless a load asks for it. The broker drops such a message if it was sent to the
    * lost node, because it must not go to another member [MQTT5-4.8.2-5].
    */
   hasQoS2ForGroups: boolean
@@ -61,12 +62,14 @@ export class Run {
     const faults = mode.faults.length === 0 ? [] : [1, 2, 3].map(() => world.pick(mode.faults))
     const final = faults.length === 0 || world.chance(0.35) ? world.pick(mode.finalFaults) : undefined
     this.plan = { faults, final }
-    this.hasQoS2ForGroups = mode.hasDatabase || !(final === "lost machine" || final === "replaced disk")
+    const losesDisk = !mode.hasDatabase && (final === "lost machine" || final === "replaced disk")
+    const hasReplicas = !losesDisk || mode.shapes !== undefined || world.chance(0.7)
+    this.hasQoS2ForGroups = hasReplicas
     const names = this.names = [...world.pick(mode.shapes ?? [["a", "b", "c", ...world.chance(0.25) ? ["d"] : []]])]
     this.database = mode.hasDatabase
       ? new Database(network, (clientId) => checkOwner(this.brokers, this.database, clientId))
       : undefined
-    const site = this.site = { flags: {}, names, network, history: this.history, database: this.database }
+    const site = this.site = { flags: {}, names, network, history: this.history, database: this.database, hasReplicas }
     if (faults.some((fault) => fault === "overdue stop" || longFaults.includes(fault))) {
       Object.assign(site.flags, shortTimeouts)
       scaleDown("times")
@@ -128,6 +131,7 @@ export class Run {
     for (const client of this.clients) client.connect()
     await this.rest()
     for (const load of this.loads) await load.begin?.()
+    if (final === "rolled-back disk") this.faults.takeSnapshots()
     const overlaps = world.chance(0.6)
     for (const fault of faults) {
       await this.strike(fault)
@@ -323,6 +327,7 @@ export class Run {
     }
     await this.rest()
     checkCluster(this.brokers, this.database)
+    if (this.database === undefined) checkReplicas(running)
     for (const { name } of running) {
       const watcher = new Client(`watcher-${name}`, network, [name])
       watcher.topicFilter = "status/+"

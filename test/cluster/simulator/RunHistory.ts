@@ -43,7 +43,9 @@ export class RunHistory {
   readonly rests: Array<number> = []
   /** Machines that never return, with the time of their end. */
   readonly lost = new Map<string, number>()
-  /** Empty with the database, which survives the machines. */
+  /** The times at which a member has lost its store, whether or not a copy has survived. */
+  readonly emptied: Array<{ readonly node: string; readonly at: number }> = []
+  /** Only those without a current replica. Empty with the database, which survives the machines. */
   readonly lostDisks: Array<LostDisk> = []
   /** The times in which the database server was down. */
   readonly databaseStops: Array<{ readonly from: number; readonly until: number }> = []

@@ -20,12 +20,12 @@ export class Stage {
   readonly b: Machine
   readonly c: Machine
 
-  constructor(world: World, hasDatabase: boolean) {
+  constructor(world: World, hasDatabase: boolean, hasReplicas: boolean) {
     this.world = world
     this.network = enter(world)
     this.database = hasDatabase ? new Database(this.network) : undefined
     this.history = new RunHistory(world)
-    const site = { names, network: this.network, history: this.history, database: this.database }
+    const site = { names, network: this.network, history: this.history, database: this.database, hasReplicas }
     this.machines = names.map((name) => new Machine(name, site))
     ;[this.a, this.b, this.c] = this.machines
   }
@@ -92,9 +92,10 @@ export class Stage {
 export const openStage = async (
   seed: number,
   ownership: "gossip" | "database",
-  print?: (line: string) => void
+  print?: (line: string) => void,
+  hasReplicas = true
 ): Promise<Stage> => {
-  const stage = new Stage(new World(seed, print), ownership === "database")
+  const stage = new Stage(new World(seed, print), ownership === "database", hasReplicas)
   for (const machine of stage.machines) machine.start()
   await stage.world.advance(3_000)
   return stage

@@ -43,7 +43,7 @@ const adopt = async ({ world }: Stage, host: Machine, directory: string, millis 
 }
 
 /** The node c is lost with a session that has messages there and in the outbox of a. */
-const loseC = async (stage: Stage) => {
+export const loseC = async (stage: Stage) => {
   const { a, c, world } = stage
   const client = await sleeper(stage, c)
   const before = await send(stage, a, client, "before")
@@ -152,8 +152,7 @@ export const adoptionScenarios: Record<string, (stage: Stage) => Promise<void>> 
     assert.deepEqual(statesOn(a), ["c done"])
     await stage.restart(a)
     b.start()
-    // No node tells b any more that c has left.
-    await world.advance(35_000)
+    await world.advance(5_000)
     await expectResumed(stage, client, b, payloads)
   },
 

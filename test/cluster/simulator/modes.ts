@@ -50,6 +50,7 @@ const leaves = ["leave", "two leave"] as const
 export const plannedFaults: ReadonlyArray<string> = [...stops, ...leaves]
 /** These outlast `restart_timeout`, `forget_after` and the life of all records. */
 export const longFaults = ["long stop", "long crash", "long freeze", "long split"] as const
+export const lossesOfADisk = ["lost machine", "replaced disk", "rolled-back disk", "salvaged disk"] as const
 /** These meet one worker, apart from the last three. */
 const faultsOfWorkers = [
   "crash",
@@ -74,7 +75,7 @@ export const modes = {
   gossip: {
     hasDatabase: false,
     faults: [...failures, "stop", "overdue stop", "slow disk"],
-    finalFaults: [...leaves, "return and leave", "lost machine", "replaced disk", "salvaged disk"],
+    finalFaults: [...leaves, "return and leave", ...lossesOfADisk],
     extraFaults: longFaults,
     limits
   },
@@ -98,7 +99,7 @@ export const modes = {
     hasDatabase: false,
     shapes: [["a-1@a", "a-2@a", "b-1@b", "b-2@b"], ["a-1@a", "a-2@a", "b", "c"]],
     faults: [...faultsOfWorkers, "split"],
-    finalFaults: ["salvaged disk"],
+    finalFaults: lossesOfADisk,
     extraFaults: longFaults,
     limits
   }

@@ -43,6 +43,18 @@ export const sabotages: Record<string, Sabotage> = {
     text: "if (!wait.isOver(committed) ||",
     replacement: "if (false ||"
   },
+  // A commit counts before the holder of the replica has it.
+  "no-holder": {
+    file: "src/cluster/storeReplicas/Owner.ts",
+    text: "if (!wasAwaited) this.settle()",
+    replacement: "this.settle(); resume(Effect.succeed(true))"
+  },
+  // A node with an empty disk gets its links before its replica is adopted.
+  "no-gate": {
+    file: "src/app/cluster/adoption/ReturningStores.ts",
+    text: "if (isIn ||",
+    replacement: "if (true ||"
+  },
   // A message counts as acknowledged by its subscribers as soon as it is on its way to them.
   "no-puback": {
     file: "src/store/DeferredWrites.ts",

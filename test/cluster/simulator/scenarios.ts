@@ -453,6 +453,7 @@ const { receiptScenarios, receiptScenariosWithDatabase } = await import("./recei
 const { groupScenarios } = await import("./groupScenarios.ts")
 const { replacementScenarios } = await import("./replacementScenarios.ts")
 const { adoptionScenarios } = await import("./adoptionScenarios.ts")
+const { replicaScenarios } = await import("./replicaScenarios.ts")
 const { pageScenarios, pageScenariosWithDatabase } = await import("./pageScenarios.ts")
 const withDatabase = {
   ...databaseScenarios,
@@ -462,6 +463,8 @@ const withDatabase = {
   ...pageScenariosWithDatabase
 }
 const ownershipOf = (name: string) => name in withDatabase ? "database" : "gossip"
+/** A replica would be adopted instead. */
+const hasReplicas = (name: string) => !name.startsWith("replaced store:")
 const chosen = process.argv.slice(2)
 const { SEED, SEEDS, TRACE } = process.env
 const seeds = Array.from({ length: Number(SEEDS || 1) }, (_, index) => Number(SEED || 1) + index)
@@ -473,6 +476,7 @@ for (
     ...receiptScenarios,
     ...replacementScenarios,
     ...adoptionScenarios,
+    ...replicaScenarios,
     ...pageScenarios,
     ...withDatabase
   })
@@ -481,7 +485,7 @@ for (
   const before = failed
   for (const seed of seeds) {
     try {
-      const stage = await openStage(seed, ownershipOf(name), TRACE ? console.log : undefined)
+      const stage = await openStage(seed, ownershipOf(name), TRACE ? console.log : undefined, hasReplicas(name))
       await play(stage)
       assert.deepEqual(stage.history.errors, [])
     } catch (error) {

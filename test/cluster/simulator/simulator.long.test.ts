@@ -45,6 +45,8 @@ describe("a simulated cluster", suiteOptions, () => {
     ["no-wait", "gossip", "crash", /: session /],
     ["no-dedup", "gossip", "freeze", /: duplicate /],
     ["early-ack", "gossip", "crash", /: lost /],
+    ["no-holder", "gossip", "lost machine", /: lost /],
+    ["no-gate", "gossip", "replaced disk", /: (lost|session) /],
     ["no-puback", "gossip", "crash", /: lost /, "sparse"],
     ["no-tail", "gossip", "crash", /: stale /],
     ["no-digest", "gossip", "crash", /: lost .* lacks forgetful/, "habits"],

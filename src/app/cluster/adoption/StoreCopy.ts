@@ -1,10 +1,11 @@
 // A copy of a dead member's SQLite store on this machine, and what it says about itself.
-import { Effect, type Scope } from "effect"
+import { Effect } from "effect"
 import { provenanceOf } from "../../../cluster/membership/Provenance.ts"
 import { isOfClient } from "../../../config/sessionIds.ts"
-import type { Recoverable } from "../../../manage/cluster/Adoption.ts"
+import type { Recoverable } from "../../../manage/cluster/Recoverable.ts"
 import { eachSession } from "../../../store/eachRecord.ts"
 import { type OpenEngine, type ReadableStore, type StoreFailure, storeFailure } from "../../../store/Engine.ts"
+import { readReplication } from "../../../store/replication/records.ts"
 import { provenanceKind, readOtherMembers, readStoredMember, storeIdOf } from "../../../store/workers/storedMember.ts"
 
 export interface StoreCopy {
@@ -14,24 +15,22 @@ export interface StoreCopy {
   /** Undefined if only the starts of the member can show whether the copy is behind. */
   readonly currency?: Recoverable["currency"]
   /** It changes nothing. */
-  readonly read: Effect.Effect<ReadableStore, StoreFailure, Scope.Scope>
+  readonly read: <A>(use: (store: ReadableStore) => Effect.Effect<A, StoreFailure>) => Effect.Effect<A, StoreFailure>
   /** Runs when all members have agreed, before the record of the adoption is made. */
   readonly claim: (store: string) => Effect.Effect<void, StoreFailure>
   readonly open: OpenEngine
-  /** Runs when the adoption is done. */
-  readonly remove: Effect.Effect<void, StoreFailure>
 }
 
 export type Contents = Effect.Success<ReturnType<typeof readContents>>
 
-export const readContents = Effect.fnUntraced(function* ({ read }: StoreCopy) {
-  const store = yield* read
+export const readContents = Effect.fnUntraced(function* (store: ReadableStore) {
   const stored = yield* readStoredMember(store)
   if (stored === undefined || stored.since === "restored") {
     const why = stored === undefined ? "it was never in a cluster" : "it is a restored backup; start a node with it"
     return yield* Effect.fail(storeFailure("other", `${store.description}: ${why}`))
   }
   const [provenance] = yield* store.readRecords(provenanceKind, "", 1)
+  const { committedAt, position } = yield* readReplication(store)
   let [sessions, queued] = [0, 0]
   yield* eachSession(store, ({ pending, row }) => {
     sessions += Number(isOfClient(row.clientId))
@@ -42,8 +41,9 @@ export const readContents = Effect.fnUntraced(function* ({ read }: StoreCopy) {
     store: storeIdOf(stored),
     since: stored.since,
     epoch: stored.epoch,
+    commit: position.commit,
     marks: (provenance && provenanceOf(provenance.value))?.marks ?? [],
     otherMembers: yield* readOtherMembers(store),
-    counts: { sessions, queued_messages: queued, last_commit: store.highest.committedAt }
+    counts: { sessions, queued_messages: queued, last_commit: Math.max(committedAt, store.highest.committedAt) }
   }
-}, Effect.scoped)
+})

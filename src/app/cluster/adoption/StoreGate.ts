@@ -2,26 +2,20 @@
 // store. A part of the cluster. A refused node needs no operator: it waits for the adoption of its former store, sets an
 // adopted store aside, and restarts with an epoch above that of the recovery broker.
 // Invariant: once the record of an adoption is known, only its recovery broker gets a link with that store.
-import { Deferred, Effect, Option, Schema } from "effect"
+import { Deferred, Effect } from "effect"
 import type { BusPart, Peer } from "../../../cluster/Bus.ts"
 import { type Identity, reasonOf, Refusal } from "../../../cluster/links/handshake.ts"
 import type { LinkGate, Objection } from "../../../cluster/links/Link.ts"
 import { requestKind } from "../../../cluster/requests/RequestKind.ts"
 import type { Adoption, Consent, Proposal } from "../../../manage/cluster/Adoption.ts"
 import type { ClusteredNode, RestoredNode } from "../../../manage/cluster/ClusteredNode.ts"
+import type { Counters } from "../../../metrics/Counters.ts"
 import type { EventLog } from "../../../metrics/EventLog.ts"
 import type { NamedRecords } from "../../../store/ReplicatedRecords.ts"
+import type { ReplicationLog } from "../../../store/replication/ReplicationLog.ts"
 import { storeIdOf } from "../../../store/workers/storedMember.ts"
-
-/** What a node says about its store. */
-const Claim = Schema.Struct({
-  store: Schema.String,
-  since: Schema.Finite,
-  /** Only for a recovery broker. */
-  host: Schema.optionalKey(Schema.String)
-})
-type Claim = typeof Claim.Type
-const decodeClaim = Schema.decodeUnknownOption(Schema.fromJsonString(Claim))
+import { type Claim, claimOf, maxStarts } from "./Claim.ts"
+import { ReturningStores } from "./ReturningStores.ts"
 
 /** A member that agrees promises to link to no process of the dead member until the record has had time to arrive. */
 export const proposeAdoption = requestKind<Proposal, Consent>("propose adoption")
@@ -40,16 +34,19 @@ interface GateNeeds {
   readonly adoptions: NamedRecords<Adoption>
   /** Set for a recovery broker. Its own records may be outdated, so the gate of its host decides. */
   readonly host: ClusteredNode | undefined
+  /** False if this node adopts no replicas, so that no process should wait for that. */
+  readonly adopts: boolean
+  readonly replication: ReplicationLog | undefined
+  readonly counters: Counters
   readonly log: EventLog
   readonly now: () => number
 }
 
 export class StoreGate implements BusPart, LinkGate {
-  readonly claim: string
+  readonly returning: ReturningStores
   readonly expulsion = Deferred.makeUnsafe<Expulsion>()
   private readonly node: RestoredNode
   private readonly needs: GateNeeds
-  private readonly own: Claim
   private readonly promises = new Map<string, { readonly host: string; readonly until: number }>()
   /** The members that make this node wait, each with the time of its last refusal. */
   private readonly waitsFor = new Map<string, number>()
@@ -57,18 +54,38 @@ export class StoreGate implements BusPart, LinkGate {
   constructor(node: RestoredNode, needs: GateNeeds) {
     this.node = node
     this.needs = needs
-    const { storedMember } = node
-    const host = needs.host?.membership.self
-    this.own = { store: storeIdOf(storedMember), since: storedMember.since, ...host !== undefined && { host } }
-    this.claim = JSON.stringify(this.own)
+    this.returning = new ReturningStores(node, { ...needs, isUnderWay: (adoption) => this.isUnderWay(adoption) })
     node.requests.serveAtOnce(proposeAdoption, (proposal, respond, peer) => respond(this.consent(proposal, peer)))
     needs.adoptions.keysChange.listen(() => node.cluster.post(() => this.fence()))
+  }
+
+  get claim(): string {
+    return JSON.stringify(this.own)
+  }
+
+  private get own(): Claim {
+    const { needs: { counters, host, replication }, node: { membership, storedMember } } = this
+    const taken = counters.messages_received_qos1_total + counters.messages_received_qos2_total +
+      counters.forward_received_total + counters.sessions_moved_in_total
+    return {
+      store: storeIdOf(storedMember),
+      since: storedMember.since,
+      chosen: storedMember.chosen ?? 0,
+      history: replication && { ...replication.history, starts: replication.history.starts.slice(-maxStarts) },
+      isUnused: taken === 0,
+      isWorker: membership.machines.workers.size > 0,
+      host: host?.membership.self
+    }
   }
 
   /** Set while this node must serve no client, because it has no routes and its sessions are elsewhere. */
   get closedBecause(): string | undefined {
     if (Deferred.isDoneUnsafe(this.expulsion)) return "this node has to restart after the adoption of its store"
-    return this.waitsFor.size > 0 ? "this node waits for the adoption of its former store" : undefined
+    if (this.waitsFor.size === 0) return undefined
+    const { links, membership: { machines } } = this.node
+    // The other members follow the one that has let this node in.
+    const isIn = [...links.peers.keys()].some((name) => !machines.workers.has(name))
+    return isIn ? undefined : "this node waits for the adoption of its former store"
   }
 
   // --- other nodes -------------------------------------------------------------------------------------------------
@@ -77,13 +94,13 @@ export class StoreGate implements BusPart, LinkGate {
     const { adoptions, host } = this.needs
     if (host !== undefined) return host.gate.objection(theirs)
     const { epoch, name } = theirs
-    const claim = Option.getOrUndefined(decodeClaim(theirs.store))
+    const claim = claimOf(theirs.store)
     if (claim !== undefined && this.isFenced(claim)) return { code: Refusal.StoreAdopted, detail: "" }
     if (claim?.host !== undefined) return undefined
     const ofMember = [...adoptions.all()].filter(({ member }) => member === name)
-    if (this.promises.has(name) || ofMember.some((one) => this.isUnderWay(one))) {
-      return { code: Refusal.Adopting, detail: "" }
-    }
+    const mustWait = this.promises.has(name) || ofMember.some((one) => this.isUnderWay(one)) ||
+      (claim !== undefined && this.needs.adopts && this.returning.mustWait(name, epoch, claim))
+    if (mustWait) return { code: Refusal.Adopting, detail: "" }
     const latest = Math.max(0, ...ofMember.map((one) => one.epoch))
     return epoch <= latest ? { code: Refusal.Outdated, detail: String(latest) } : undefined
   }
@@ -105,7 +122,7 @@ export class StoreGate implements BusPart, LinkGate {
     if (this.needs.host !== undefined) return
     if (this.isFenced(this.own)) this.refusedBy("", Refusal.StoreAdopted, "")
     for (const link of links.links.values()) {
-      const claim = Option.getOrUndefined(decodeClaim(link.theirs?.store))
+      const claim = claimOf(link.theirs?.store)
       if (claim !== undefined && this.isFenced(claim)) link.refuse(Refusal.StoreAdopted, this.needs.now())
     }
   }
@@ -118,7 +135,7 @@ export class StoreGate implements BusPart, LinkGate {
     if (obstacle === undefined && !isDryRun && this.needs.adoptions.find(name)?.state !== "running") {
       this.promises.set(member, { host, until: this.needs.now() + promiseMillis })
     }
-    const epoch = Math.max(membership.table.get(member)?.epoch ?? 0, routes.forwarder.reached(member).epoch)
+    const epoch = Math.max(membership.member(member)?.epoch ?? 0, routes.forwarder.reached(member).epoch)
     return { epoch, ...obstacle !== undefined && { obstacle } }
   }
 
@@ -160,6 +177,7 @@ export class StoreGate implements BusPart, LinkGate {
   }
 
   tick(now: number): void {
+    this.returning.tick(now)
     for (const [name, { until }] of this.promises) if (now > until) this.promises.delete(name)
     for (const [name, at] of this.waitsFor) if (now - at > silenceMillis) this.waitsFor.delete(name)
   }

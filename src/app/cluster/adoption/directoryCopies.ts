@@ -29,10 +29,9 @@ export const directoryCopy = Effect.fnUntraced(function* (
   return {
     copy,
     directory,
-    read: openSqliteReader(file),
+    read: (use) => Effect.scoped(Effect.flatMap(openSqliteReader(file), use)),
     claim: (store) => markAdopted(directory, { store, copy }),
-    open: openDirectory(directory),
-    remove: Effect.void
+    open: openDirectory(directory)
   }
 })
 

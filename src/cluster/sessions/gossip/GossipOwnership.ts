@@ -364,6 +364,10 @@ export class GossipOwnership implements Ownership {
     return this.index.listsSession(name)
   }
 
+  sessionsOn(name: string) {
+    return this.index.sessionsOn(name)
+  }
+
   /** A member has returned with another store. So its denial says nothing about the sessions that were sent to it. */
   storeReplaced(name: string): void {
     for (const { clientId, move: { sentTo, token } } of this.doubted.keys()) {

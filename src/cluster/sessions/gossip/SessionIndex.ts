@@ -10,6 +10,7 @@ import { whenCommitted } from "../../../store/whenCommitted.ts"
 import { FrameKind } from "../../Bus.ts"
 import { BodyReader, BodyWriter } from "../../frameBody.ts"
 import type { PostingContext } from "../ClusterContext.ts"
+import type { ListedSessions } from "../Ownership.ts"
 import type { ClusterReconciler } from "../reconcile/ClusterReconciler.ts"
 
 export interface Entry {
@@ -43,6 +44,8 @@ interface List {
 /** The first byte of a frame. */
 const Part = { Changes: 0, Begin: 1, End: 2 } as const
 
+const maxNames = 1_000
+const maxNameLength = 256
 const frameBytes = 32 * 1024
 /** A whole list leaves in slices of this many frames, so that other work gets between them. */
 const framesPerTurn = 4
@@ -59,6 +62,8 @@ export class SessionIndex {
   readonly own = new Map<string, number>()
   private readonly options: SessionIndexOptions
   private readonly lists = new Map<string, List>()
+  /** Some client ids of each list, by their hashes. They name the sessions that are lost with a member. */
+  private readonly names = new Map<string, Map<number, string>>()
   /** The client ids whose changes wait for these batches of the store. */
   private readonly pending = new Map<string, number>()
   private changes: Array<string> = []
@@ -83,6 +88,21 @@ export class SessionIndex {
   listsSession(name: string): boolean {
     for (const token of this.lists.get(name)?.tokens.values() ?? []) if (token > intent) return true
     return false
+  }
+
+  /** Returns undefined if this node has never had the whole list of this peer. */
+  sessionsOn(name: string): ListedSessions | undefined {
+    const list = this.lists.get(name)
+    if (list?.isWhole !== true) return undefined
+    const [names, clientIds] = [this.names.get(name), [] as Array<string>]
+    let count = 0
+    for (const [hash, token] of list.tokens) {
+      const clientId = names?.get(hash)
+      if (token <= intent || (clientId !== undefined && this.hasEnded(clientId, token))) continue
+      count++
+      if (clientId !== undefined) clientIds.push(clientId)
+    }
+    return { count, clientIds }
   }
 
   /** Leaves out the sessions that the client is known to have ended. */
@@ -111,13 +131,19 @@ export class SessionIndex {
       if (token === unlisted) map?.delete(hash)
       else map?.set(hash, token)
     }
+    const names = getOrInsert(this.names, node, () => new Map())
+    if (token === unlisted) names.delete(hash)
+    else if (names.size < maxNames && clientId.length <= maxNameLength) names.set(hash, clientId)
   }
 
   receive(node: string, body: Buffer): void {
     const { clock, onRival, onWhole, sessions } = this.options
     const [reader, list] = [new BodyReader(body), this.listOf(node)]
     const part = reader.uint8()
-    if (part === Part.Begin) list.next = new Map()
+    if (part === Part.Begin) {
+      list.next = new Map()
+      this.names.delete(node)
+    }
     while (!reader.atEnd) {
       const [token, clientId] = [reader.float64(), reader.text()]
       clock.observe(token)
@@ -131,6 +157,7 @@ export class SessionIndex {
 
   forget(name: string): void {
     this.lists.delete(name)
+    this.names.delete(name)
   }
 
   private listOf(name: string): List {

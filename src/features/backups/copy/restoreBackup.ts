@@ -20,6 +20,7 @@ import type { Settings } from "../../../config/Settings.ts"
 import type { LogSink } from "../../../metrics/EventLog.ts"
 import { eachRecord, eachSession } from "../../../store/eachRecord.ts"
 import { type Changes, growingChanges, noChanges } from "../../../store/Engine.ts"
+import { readReplication } from "../../../store/replication/records.ts"
 import { attempt, openSqliteReader } from "../../../store/sqlite/openReader.ts"
 import { isRescueOf } from "../../../store/sqlite/Rescue.ts"
 import { requireStore } from "../../../store/sqlite/schema.ts"
@@ -182,9 +183,19 @@ const prepare = Effect.fnUntraced(function* (backup: Backup, worker: number, fil
       database.close()
     }
   })
-  if (backup.wasInUse) yield* forgetOutdated(prepared, log)
+  yield* backup.wasInUse ? forgetOutdated(prepared, log) : markAsChosen(prepared, log)
   yield* attempt(file, () => syncFile(prepared))
 })
+
+/** Otherwise the cluster would take the backup of a stopped member for a disk snapshot, and adopt its replica. */
+const markAsChosen = Effect.fnUntraced(function* (file: string, log: LogSink) {
+  const { position } = yield* Effect.scoped(Effect.flatMap(openSqliteReader(file), readReplication))
+  if (position.commit === 0) return
+  const engine = yield* openSqlite({ file, durability: "fsync", log })
+  const member = yield* readStoredMember(engine)
+  const records = member === undefined ? [] : [storedMemberRecord({ ...member, chosen: "restored" })]
+  yield* engine.commit({ ...growingChanges(), records }, engine.highest.committedAt)
+}, Effect.scoped)
 
 /** The broker has gone on after the backup. */
 const forgetOutdated = Effect.fnUntraced(function* (file: string, log: LogSink) {

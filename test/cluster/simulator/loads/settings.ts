@@ -46,7 +46,7 @@ const inForceOn = ({ broker }: Machine, key: string): unknown => {
 export const follows = ({ history }: Run, later: Change, earlier: Change): boolean => {
   // A node with a new disk has no settings until it has joined. Its changes count as concurrent, and the cluster wins.
   const keeps = (since: number) =>
-    !history.lostDisks.some(({ at, node }) => node === later.node && at > since && at < later.at)
+    !history.emptied.some(({ at, node }) => node === later.node && at > since && at < later.at)
   return (earlier.value !== undefined && later.former === earlier.value) ||
     (later.node === earlier.node && later.at > earlier.acknowledgedAt && keeps(earlier.at)) ||
     history.rests.some((rest) => rest > earlier.acknowledgedAt && rest < later.at && keeps(rest))
