@@ -24,6 +24,13 @@ export class StoreContent {
     for (const { message } of changes.messages) highest.message = Math.max(highest.message, message)
     return this.engine.commit(changes, now)
   }
+
+  /** Copies all rows into an empty store. */
+  clone(copy = new StoreContent()): StoreContent {
+    Object.assign(copy.highest, this.highest)
+    for (const [name, rows] of Object.entries(this.engine)) if (rows instanceof Map) copy.engine[name] = deepCopy(rows)
+    return copy
+  }
 }
 
 const pack = (changes: Changes, now: number, from?) => serialize([changes, now, from?.highest])
@@ -124,10 +131,7 @@ export class Disk {
   /** Another disk with the rows of this one. */
   clone(): Disk {
     const disk = new Disk(this.world)
-    Object.assign(disk.content.highest, this.content.highest)
-    for (const [name, rows] of Object.entries(this.content.engine)) {
-      if (rows instanceof Map) disk.content.engine[name] = deepCopy(rows)
-    }
+    this.content.clone(disk.content)
     return disk
   }
 

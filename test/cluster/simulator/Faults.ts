@@ -165,6 +165,13 @@ export class Faults {
         return void world.after(world.spread(50, 2_000), this.stopDatabase(done))
       case "database outage":
         return muchLater(this.stopDatabase(done))
+      case "database goes back":
+        return this.failOver(done)
+      case "database goes back with a machine": {
+        const back = afterAll(2, done)
+        // The machine fails with the primary, unless another fault has met it meanwhile.
+        return this.failOver(back, () => this.whenRunning([machine], back, () => this.lose(machine, back)))
+      }
       case "slow database": {
         const { slowness } = database.server
         const millis = world.spread(20, 1_000)
@@ -382,6 +389,18 @@ export class Faults {
       end()
       done()
     }
+  }
+
+  /** The standby lags, the primary fails, and the standby is promoted. There is only one standby. */
+  private failOver(done: () => void, withPrimary = () => {}): void {
+    const { site: { database }, world } = this
+    if (database.standby.isLagging) return void world.after(1_000, () => this.failOver(done, withPrimary))
+    const promote = database.lag()
+    world.after(world.spread(1, 5_000), () => {
+      const start = this.stopDatabase(done)
+      withPrimary()
+      world.after(world.spread(50, 15_000), both(promote, start))
+    })
   }
 
   /** Returns the function that starts it again. */

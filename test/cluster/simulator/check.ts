@@ -1,6 +1,7 @@
 // Compares what the clients of a run have seen with what docs/concepts/clusters.md guarantees.
 // Invariant: a finding is excused only by a row of the table "What is not promised", and the report counts each excuse.
 import { memberDown, memberStopped } from "../../../src/cluster/alerts.ts"
+import { wasRewound, withRewinds } from "./checkRewinds.ts"
 import type { Client, Delivery, Sent, Visit } from "./Client.ts"
 import { type Limit, plannedFaults } from "./modes.ts"
 import { type Run, Stuck } from "./Run.ts"
@@ -32,7 +33,10 @@ const latencyMillis = 50
 /** If a run does not reach its end, its clients still wait for messages. So they are not checked. */
 export const playAndCheck = async (run: Run): Promise<ReadonlyArray<Finding>> => {
   const findings = await run.play().then(
-    () => findAll(run).map((one) => run.mode.limits.includes(one.excuse) ? one : { ...one, excuse: undefined }),
+    () =>
+      withRewinds(run, findAll(run)).map((one) =>
+        run.mode.limits.includes(one.excuse) ? one : { ...one, excuse: undefined }
+      ),
     (cause) => [cause instanceof Stuck ? { kind: "stuck", text: cause.message } : { kind: "error", text: cause.stack }]
   )
   return [...run.history.errors.map((text) => ({ kind: "error", text }) as const), ...findings]
@@ -261,6 +265,7 @@ export const checkMessages = (run: Run, client: Client, flows: ReadonlyArray<Flo
 
   const excuseLoss = (sent: Sent): Limit | undefined => {
     if (history.lostDisks.some((disk) => disk.hadAlone([client.id], sent))) return "lost disk"
+    if (wasRewound(run, sent)) return "lost commits"
     if (wasMistaken(run, client, sent.payload)) return "older session"
     for (const { from, limit, visit } of breaks) {
       if (limit !== "new session") continue
@@ -350,7 +355,9 @@ export const checkGroup = (run: Run, members: ReadonlyArray<Client>, publisher: 
   return publisher.sent.flatMap((sent) => {
     const { acknowledgedAt, payload } = sent
     if (acknowledgedAt === Infinity || received.has(payload)) return []
-    const excuse = history.lostDisks.some((disk) => disk.hadAlone(receivers, sent))
+    const excuse = wasRewound(run, sent)
+      ? "lost commits"
+      : history.lostDisks.some((disk) => disk.hadAlone(receivers, sent))
       ? "lost disk"
       : members.some((member) => wasMistaken(run, member, payload))
       ? "older session"

@@ -13,7 +13,8 @@ export const exceptions = {
 
 /** "unstored end" is in the table of limits below it: no store has a clean start. */
 export const limits = [...Object.values(exceptions).flat(), "unstored end"] as const
-export type Limit = (typeof limits)[number]
+/** Only the mode "rewind" has "lost commits". checkRewinds.ts says what it excuses. */
+export type Limit = (typeof limits)[number] | "lost commits"
 
 /** The files in loads/. They begin and end in this order. */
 export const loadNames = [
@@ -86,6 +87,13 @@ export const modes = {
     finalFaults: [...leaves, "return and leave"],
     extraFaults: longFaults,
     limits: [...limitsOfOrder, "unstored end"]
+  },
+  rewind: {
+    hasDatabase: true,
+    faults: ["database goes back", "database goes back with a machine", "crash", "stop", "freeze", "database cut"],
+    finalFaults: ["database goes back"],
+    extraFaults: [],
+    limits: [...limitsOfOrder, "forgotten member", "unstored end", "lost commits"]
   },
   workers: {
     hasDatabase: false,
