@@ -71,7 +71,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
   const { services, sessions } = core
   const lease = leaseOf(store.engine)
   const replicas = makeReplicas(prepared, services, replicated, sessions.bridges)
-  const moves = yield* startTakeover(prepared, core, lease, replicas.retained)
+  const moves = yield* startTakeover(prepared, core, store.engine, replicas.retained)
   const storeReplicas = yield* startStoreReplicas(prepared, core, store, program.isRegrouping === true)
   const node: RestoredNode = { ...prepared, ...replicas, ...moves, storeReplicas }
   const streams = yield* shareStreams(node, services, store)

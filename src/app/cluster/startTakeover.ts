@@ -13,8 +13,9 @@ import { slowdownOf } from "../../config/crowding.ts"
 import { refuseAfterOf } from "../../config/sections/store.ts"
 import { isInMinority, type PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
 import { raisedBeside } from "../../metrics/generalAlerts.ts"
-import type { HeldLease } from "../../store/shared/HeldLease.ts"
-import { type OwnerTable, Stage } from "../../store/shared/OwnerTable.ts"
+import type { Engine } from "../../store/Engine.ts"
+import { type HeldLease, leaseOf } from "../../store/shared/HeldLease.ts"
+import { Stage } from "../../store/shared/OwnerTable.ts"
 import type { Core } from "../start/startCore.ts"
 import { secondMark } from "../upgrade/formerRelease.ts"
 import { shareQuotas } from "./shareQuotas.ts"
@@ -23,11 +24,12 @@ import { shareQuotas } from "./shareQuotas.ts"
 export const startTakeover = Effect.fnUntraced(function* (
   clusteredNode: PreparedNode,
   core: Core,
-  lease: HeldLease | undefined,
+  engine: Engine | undefined,
   retained: RetainedReplica
 ) {
   const { services, sessions } = core
   const { cluster, membership, routes } = clusteredNode
+  const lease = leaseOf(engine)
   const context = makeContext(clusteredNode, core)
   services.cluster.secondMark = secondMark(clusteredNode)
   const started = new SetOnce<Takeover>()
@@ -51,12 +53,12 @@ export const startTakeover = Effect.fnUntraced(function* (
   membership.listen(reconciler.awaited)
   const owners = lease?.tenure.owners
   shareQuotas(clusteredNode, core)
-  const needs = { clusteredNode, core, reconciler, context }
+  const needs = { clusteredNode, core, reconciler, context, engine }
   const stages = owners === undefined ? new Map<string, Stage>() : yield* owners.reach(Stage.Registered)
   const takeover: Takeover = new Takeover(
     takeoverOptions(needs),
     // With a table of owners, a node still begins with gossip, unless its cluster has gone over to the table before.
-    (made) => owners && hasChangedOver(stages) ? makeDatabase(needs, made, owners) : makeGossip(needs, made)
+    (made) => lease && hasChangedOver(stages) ? makeDatabase(needs, made, lease) : makeGossip(needs, made)
   )
   started.set(takeover)
   const earlyCopies = new EarlyCopies({
@@ -71,7 +73,7 @@ export const startTakeover = Effect.fnUntraced(function* (
   routes.parts.replaced.onCertain.listen((name) => takeover.ownership.storeReplaced?.(name))
   membership.listen({ memberChanged: (name, status) => takeover.ownership.memberChanged?.(name, status) })
   sessions.cluster.set(takeover)
-  if (owners !== undefined) startDatabase(needs, takeover, owners, stages)
+  if (lease !== undefined) startDatabase(needs, takeover, lease, stages)
   cluster.add(takeover, earlyCopies)
   services.pendingEnds.peers.set((done) => takeover.roundTrip(done))
   return { reconciler, takeover }
@@ -104,6 +106,7 @@ interface OwnershipNeeds {
   readonly core: Core
   readonly reconciler: ClusterReconciler
   readonly context: ClusterContext
+  readonly engine: Engine | undefined
 }
 
 const takeoverOptions = ({ clusteredNode, context, core, reconciler }: OwnershipNeeds): TakeoverOptions => {
@@ -151,10 +154,12 @@ const makeGossip = (needs: OwnershipNeeds, takeover: Takeover): GossipOwnership 
   })
 }
 
-const makeDatabase = (needs: OwnershipNeeds, takeover: Takeover, table: OwnerTable): DatabaseOwnership =>
+const makeDatabase = (needs: OwnershipNeeds, takeover: Takeover, lease: HeldLease): DatabaseOwnership =>
   new DatabaseOwnership(takeover, {
     ...sharedOptions(needs),
-    table,
+    table: lease.tenure.owners,
+    lease,
+    hasAsynchronousStandby: () => needs.engine?.standby === "asynchronous",
     databaseMillis: refuseAfterOf(needs.core.services.settings.store),
     isAmongOthers: () => !isInMinority(needs.clusteredNode) && needs.clusteredNode.lifecycle.recoveries.size === 0,
     onFailure: (failure) => {
@@ -172,16 +177,16 @@ const makeDatabase = (needs: OwnershipNeeds, takeover: Takeover, table: OwnerTab
 const startDatabase = (
   needs: OwnershipNeeds,
   takeover: Takeover,
-  table: OwnerTable,
+  lease: HeldLease,
   stages: ReadonlyMap<string, Stage>
 ): void => {
   const { clusteredNode: { cluster, links }, core: { root, services: { log } } } = needs
   const { ownership } = takeover
-  const database = ownership instanceof DatabaseOwnership ? ownership : makeDatabase(needs, takeover, table)
+  const database = ownership instanceof DatabaseOwnership ? ownership : makeDatabase(needs, takeover, lease)
   if (database !== ownership) cluster.add(database)
   const changing = changeOver({
     ...needs.context,
-    table,
+    table: lease.tenure.owners,
     database,
     takeover,
     log,

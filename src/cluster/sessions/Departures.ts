@@ -147,7 +147,11 @@ export class Departures {
     for (const move of this.of(clientId, token)) {
       if (move.sender?.isDone !== true) continue
       if (move.phase === "sending") move.routes = routes
-      this.moves.fire(move, routes.epoch === 0 ? "late stored" : "stored")
+      const event = routes.epoch === 0 ? "late stored" : "stored"
+      const ownership = this.options.ownership()
+      if (event === "late stored" && move.phase === "finishing" && ownership.confirmEnd !== undefined) {
+        ownership.confirmEnd(move, (mayEnd) => this.moves.fire(move, mayEnd ? event : "failed"))
+      } else this.moves.fire(move, event)
     }
   }
 

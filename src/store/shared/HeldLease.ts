@@ -1,7 +1,7 @@
 // The lease that a broker holds in the shared database. It renews the lease, and each renewal shows the leases of the
 // other members. The broker finds it with `leaseOf`. The watch gets a roster only with a renewal. So a node without its
 // own lease sees no other lease as lost.
-import { Deferred, Effect } from "effect"
+import { Deferred, Effect, Latch } from "effect"
 import { Signal } from "../../base/std/hooks.ts"
 import type { LogSink } from "../../metrics/EventLog.ts"
 import { type Engine, type StoreFailure, storeFailure } from "../Engine.ts"
@@ -16,6 +16,9 @@ export interface DatabaseAccess {
   readonly log: LogSink
 }
 
+/** The least pause between two renewals, in ms. */
+const hurriedMillis = 10
+
 export class HeldLease {
   readonly access: DatabaseAccess
   readonly tenure: Tenure
@@ -25,7 +28,12 @@ export class HeldLease {
   readonly watch = new LeaseWatch()
   /** Runs after each roster that the watch has got. */
   readonly onRoster = new Signal()
+  /** That of the last roster. */
+  contact = ""
   private renewedAt: number
+  /** The numbers of the last renewal that has begun, and of the last one that has succeeded. */
+  private readonly renewals = { begun: 0, done: 0 }
+  private readonly isWanted = Latch.makeUnsafe(false)
   private hasReportedLapse = false
   private readonly loss = Deferred.makeUnsafe<never, StoreFailure>()
   /** Fails when this broker learns that another one has the lease. */
@@ -65,6 +73,16 @@ export class HeldLease {
     return this.hasRunOut || (this.watch.row(name)?.host === "" && !this.watch.isLost(name))
   }
 
+  /** Returns the number of a renewal that begins after this call. */
+  renewSoon(): number {
+    this.isWanted.openUnsafe()
+    return this.renewals.begun + 1
+  }
+
+  hasRenewed(renewal: number): boolean {
+    return this.renewals.done >= renewal
+  }
+
   lose(): void {
     const failure = storeFailure("locked", `store of ${this.name}: another emqttd has taken over this store`)
     Deferred.doneUnsafe(this.loss, Effect.fail(failure))
@@ -72,17 +90,21 @@ export class HeldLease {
 
   readonly renew: Effect.Effect<void, StoreFailure> = Effect.gen({ self: this }, function* () {
     const { log, now } = this.access
-    const began = now()
+    const [began, renewal] = [now(), ++this.renewals.begun]
+    this.isWanted.closeUnsafe()
     const roster = yield* this.tenure.renew
     if (roster === undefined) return this.lose()
     if (this.hasReportedLapse) log("info", "cluster: this node has its lease again", {})
     this.hasReportedLapse = false
     this.renewedAt = began
+    this.renewals.done = renewal
+    this.contact = roster.contact
     this.watch.see(roster, now())
     this.onRoster.emit()
   })
 
   readonly keep: Effect.Effect<never> = Effect.sleep(renewMillis).pipe(
+    Effect.raceFirst(Effect.andThen(this.isWanted.await, Effect.sleep(hurriedMillis))),
     Effect.andThen(Effect.catch(this.renew, (failure) => Effect.sync(() => this.reportLapse(failure)))),
     Effect.forever
   )

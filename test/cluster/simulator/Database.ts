@@ -261,12 +261,9 @@ export class Database {
     }
     const stats = reader.query(() => current().engine.stats)
     const methods = Object.fromEntries(reads.map((method) => [method, read(method)]))
-    return Object.assign(Object.create(content.engine), methods, {
-      highest: { ...content.highest },
-      commit,
-      stats,
-      whenLost: write.whenLost
-    })
+    const standby = { get: () => this.standby.exists ? "asynchronous" : "none" }
+    const own = { highest: { ...content.highest }, commit, stats, whenLost: write.whenLost }
+    return Object.assign(Object.create(content.engine, { standby }), methods, own)
   }
 
   private trace(line: string): void {

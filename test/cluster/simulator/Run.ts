@@ -69,6 +69,7 @@ export class Run {
     this.database = mode.hasDatabase
       ? new Database(network, (clientId) => checkOwner(this.brokers, this.database, clientId))
       : undefined
+    if (mode.limits.includes("lost commits")) this.database.standby.exists = true
     const site = this.site = { flags: {}, names, network, history: this.history, database: this.database, hasReplicas }
     if (faults.some((fault) => fault === "overdue stop" || longFaults.includes(fault))) {
       Object.assign(site.flags, shortTimeouts)

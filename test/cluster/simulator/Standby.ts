@@ -24,6 +24,8 @@ export class Standby {
   transactions = 0
   /** The last confirmed commit in the store of each node, as its data directory has it. */
   readonly files = new Map<string, number>()
+  /** False: the brokers see no standby. */
+  exists = false
   isLagging = false
   private readonly world: World
 

@@ -455,8 +455,10 @@ const { replacementScenarios } = await import("./replacementScenarios.ts")
 const { adoptionScenarios } = await import("./adoptionScenarios.ts")
 const { replicaScenarios } = await import("./replicaScenarios.ts")
 const { pageScenarios, pageScenariosWithDatabase } = await import("./pageScenarios.ts")
+const { rewindScenarios } = await import("./rewindScenarios.ts")
 const withDatabase = {
   ...databaseScenarios,
+  ...rewindScenarios,
   ...groupScenarios,
   ...outageScenarios,
   ...receiptScenariosWithDatabase,

@@ -6,8 +6,8 @@ import { modes } from "./modes.ts"
 import { simulate, suiteOptions } from "./simulate.ts"
 
 const seedsOf = hasManySeeds
-  ? { gossip: 130, planned: 40, database: 60, workers: 20, machines: 20 }
-  : { gossip: 4, planned: 1, database: 2, workers: 1, machines: 1 }
+  ? { gossip: 130, planned: 40, database: 60, rewind: 20, workers: 20, machines: 20 }
+  : { gossip: 4, planned: 1, database: 2, rewind: 1, workers: 1, machines: 1 }
 
 /** A run stops at its first violation, which may be of another kind. */
 const isFound = async (SABOTAGE: string, MODE: string, FAULTS: string, violation: RegExp, LOADS = "none") => {

@@ -8,6 +8,7 @@ import { isSuperseded } from "../../../broker/session/move/WaitingConnects.ts"
 import { isOfClient, kindOf } from "../../../config/sessionIds.ts"
 import type { EventLog } from "../../../metrics/EventLog.ts"
 import type { StoreFailure } from "../../../store/Engine.ts"
+import type { HeldLease } from "../../../store/shared/HeldLease.ts"
 import { type OwnerTable, Stage } from "../../../store/shared/OwnerTable.ts"
 import { clusterTrouble } from "../../alerts.ts"
 import { FrameKind, type Peer } from "../../Bus.ts"
@@ -17,12 +18,14 @@ import { claimedAfter, Names, type OwnerOrder, Wanted } from "../orderFrames.ts"
 import type { ArrivedSession, Order, Ownership } from "../Ownership.ts"
 import type { ClusterReconciler } from "../reconcile/ClusterReconciler.ts"
 import type { Takeover } from "../Takeover.ts"
+import { CheckedMoves, type CheckedMovesOptions } from "./CheckedMoves.ts"
 import { maxChanges, OwnerBatches, type OwnerBatchesOptions } from "./OwnerBatches.ts"
 import { OwnerChecks } from "./OwnerChecks.ts"
 import { type ClaimCause, type ClaimParts, OwnerClaim } from "./OwnerClaim.ts"
 
 export interface DatabaseOwnershipOptions
-  extends Omit<OwnerBatchesOptions, "post">, Pick<ClaimParts, "databaseMillis"> {
+  extends Omit<OwnerBatchesOptions, "post">, Pick<ClaimParts, "databaseMillis">, CheckedMovesOptions {
+  readonly lease: HeldLease
   /** True if this node sees most members, and none of them runs in this process. So another one can keep a will. */
   readonly isAmongOthers: () => boolean
   readonly reconciler: ClusterReconciler
@@ -54,6 +57,7 @@ export class DatabaseOwnership implements Ownership {
   private readonly takeover: Takeover
   private readonly options: DatabaseOwnershipOptions
   private readonly parts: ClaimParts
+  private readonly checkedMoves: CheckedMoves
   /** The open claims of each client id. Only the first one runs. */
   private readonly claims = new Map<string, Array<OwnerClaim>>()
   /** The claims for which all members were told to end their sessions, with the tokens of these orders. */
@@ -72,6 +76,8 @@ export class DatabaseOwnership implements Ownership {
       isClaiming: (clientId) => !this.hasBegun || this.claims.has(clientId)
     })
     this.parts = { ...options, takeover, batches, checks, onDone: this.claimDone.bind(this) }
+    const moves = this.checkedMoves = new CheckedMoves(options)
+    options.lease.onRoster.listen(() => moves.isWaiting && takeover.post(() => moves.goOn()))
   }
 
   /** The table has the sessions of all members. */
@@ -208,8 +214,16 @@ export class DatabaseOwnership implements Ownership {
     // The response "no session" would be wrong, because the registry is about to open one.
     if (this.claims.get(clientId)?.[0]?.mayOwn === true) return "blocked"
     if (this.isOverruled(order)) return "overruled"
-    if (wanted !== Wanted.End) this.checks.held.delete(clientId)
+    const { checkedMoves, checks: { held }, options: { sessions }, takeover: { departures } } = this
+    const isUnknown = wanted === Wanted.State && !held.has(clientId) && sessions.get(clientId) === undefined
+    if (isUnknown && !checkedMoves.mayDeny(order, () => departures.unblock(clientId))) return "blocked"
+    if (wanted !== Wanted.End) held.delete(clientId)
+    checkedMoves.begins(order)
     return "ready"
+  }
+
+  confirmEnd(order: Order, done: (mayEnd: boolean) => void): void {
+    this.checkedMoves.confirmEnd(order, done)
   }
 
   private isOverruled({ clientId, peer, token, wanted }: Order): boolean {
@@ -264,6 +278,7 @@ export class DatabaseOwnership implements Ownership {
       claim.tick(now)
     }
     this.checks.tick()
+    this.checkedMoves.goOn()
   }
 }
 
