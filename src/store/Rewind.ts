@@ -7,7 +7,12 @@ import type { RecordRow } from "./Engine.ts"
 export const rewindKind = "store_rewind"
 
 /** The lost commits were made between these two calendar times, in ms. `from` is 0 if it is not known. */
-export const Rewind = Schema.Struct({ from: Schema.Finite, until: Schema.Finite })
+export const Rewind = Schema.Struct({
+  from: Schema.Finite,
+  until: Schema.Finite,
+  /** True if a failover could have lost commits, and the broker that made them has ended before it could check. */
+  isUnchecked: Schema.optionalKey(Schema.Boolean)
+})
 export type Rewind = typeof Rewind.Type
 
 const decode = Schema.decodeUnknownOption(Schema.fromJsonString(Rewind))

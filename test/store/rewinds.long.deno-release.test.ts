@@ -109,6 +109,26 @@ describe.skipIf(missingPostgres !== undefined)(`a database that goes back in tim
       assert.deepStrictEqual(yield* starts(own), [], "a store that was adopted and removed has lost nothing")
     }))
 
+  test("a store is unchecked if its broker has failed together with a primary that had an asynchronous standby", () =>
+    Effect.gen(function* () {
+      const primary = yield* started(() => PostgresServer.start())
+      const standby = yield* started(() => primary.startStandby())
+      const holds = (sql: string) => Effect.promise(() => eventually(sql, () => primary.query(sql) === "t"))
+      yield* holds("SELECT state = 'streaming' FROM pg_stat_replication")
+      assert.deepStrictEqual(yield* marksAtStart(primary.url("stopped")), [])
+      yield* Effect.scoped(Effect.gen(function* () {
+        yield* note(yield* open(primary.url("failed")), "n", 1_000)
+        yield* holds("SELECT flush_lsn >= pg_current_wal_flush_lsn() FROM pg_stat_replication")
+        primary.pause()
+      }))
+      standby.query("SELECT pg_promote()")
+      primary.resume()
+      assert.deepStrictEqual(yield* marksAtStart(primary.url("failed")), [], "a restart of the server loses nothing")
+      assert.deepStrictEqual(yield* marksAtStart(standby.url("stopped")), [])
+      const marks = yield* marksAtStart(standby.url("failed"))
+      assert.deepStrictEqual(marks.map(({ from, isUnchecked }) => [from, isUnchecked]), [[1_000, true]])
+    }))
+
   it("gives no verdict about a run that has dropped out of the list", () => {
     const runs = Array.from({ length: 32 }, (_, index) => ({ id: `${index}`, count: 10 + index, row: 0, at: index }))
     const last = { store: "s", run: "former", row: 0, at: 100 }

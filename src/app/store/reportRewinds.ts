@@ -20,16 +20,20 @@ export const reportRewinds = Effect.fnUntraced(
     if (marks.length === 0) return () => {}
     // A subscription with QoS 2 may be among the lost commits, so this concerns every session.
     for (const { durable } of sessions.ofClients()) restoreStale(durable, { staleFrom: 1 })
-    const { log } = services
-    const span = spanOf(marks.map(readRewind))
+    const { log, settings } = services
+    const rewinds = marks.map(readRewind)
+    const certain = rewinds.filter(({ isUnchecked }) => isUnchecked !== true)
+    const span = spanOf(certain.length > 0 ? certain : rewinds)
+    const cause = certain.length > 0
+      ? "The database has gone back in time."
+      : `An asynchronous standby was promoted, and ${settings.node.name} failed before it could check its commits.`
     log.error(
-      "store: the database has gone back in time, and the broker goes on with what is left",
-      { span },
+      "store: the database has lost commits, or may have, and the broker goes on",
+      { cause, span },
       raisedBeside
     )
     return () => {
-      const message =
-        `The database has gone back in time. Messages and other changes that were acknowledged ${span} may be lost.`
+      const message = `${cause} Messages and other changes that were acknowledged ${span} may be lost.`
       log.alerts.report(commitsLost, thisNode, message)
       for (const session of sessions.ofClients()) session.save()
       for (const { key } of marks) journal.deleteRecord(rewindKind, key)

@@ -216,8 +216,17 @@ export const openPostgres = (options: PostgresOptions): OpenEngine =>
     const losses = new LossRecorder(onFound, (loss) => feed.report(loss))
     const { onDamage } = losses
     if (!hasLog(found)) yield* migrateTables(access, address, log, losses)
+    const standbys = new StandbyWatch({ query: access.unchecked, durability, hosts: address.database.servers.length })
     // From this first transaction on, the broker notices if the database goes back in time.
-    const whenLost = yield* beginRun({ schema, access, progress, dataDirectory, markMembers: member?.markMembers, log })
+    const whenLost = yield* beginRun({
+      schema,
+      access,
+      progress,
+      standbys,
+      dataDirectory,
+      markMembers: member?.markMembers,
+      log
+    })
     const version = hasLog(found) ? found : format3
     const { commit, current, isInTransaction, query } = access
     const append = (row: number, batch: Uint8Array) => access.append(schema, row, batch)
@@ -232,9 +241,6 @@ export const openPostgres = (options: PostgresOptions): OpenEngine =>
     )
     const store = yield* runSteps(name, () => LogStore.open(tables, losses, limits))
     const takesAllTexts = encoding === "UTF8" || encoding === "SQL_ASCII"
-    const standbys = new StandbyWatch({ query: access.unchecked, durability, hosts: address.database.servers.length })
-    yield* standbys.look
-    yield* Effect.forkScoped(standbys.keep)
     const parts = {
       name,
       access,

@@ -9,7 +9,8 @@ const ofSetting = "SELECT current_setting('synchronous_standby_names') <> '' AS 
 /** A sender of logical replication is connected to a database. The slot of a standby stays while that is down. */
 const withStandbys = `${ofSetting}, ` +
   "EXISTS (SELECT 1 FROM pg_stat_replication JOIN pg_stat_activity USING (pid) WHERE datid IS NULL) OR " +
-  "EXISTS (SELECT 1 FROM pg_replication_slots WHERE slot_type = 'physical' AND NOT temporary) AS has_standby"
+  "EXISTS (SELECT 1 FROM pg_replication_slots WHERE slot_type = 'physical' AND NOT temporary) AS has_standby, " +
+  "left(pg_walfile_name(pg_current_wal_lsn()), 8) AS timeline"
 
 const pause = Effect.sleep("5 seconds")
 
@@ -22,6 +23,8 @@ export interface StandbyOptions {
 
 export class StandbyWatch {
   standby: Standby = "none"
+  /** Changes with each promotion of a standby. "" if it is not known. */
+  timeline = ""
   private readonly options: StandbyOptions
   private seesStandbys = true
 
@@ -40,10 +43,14 @@ export class StandbyWatch {
         () => Effect.tap(query(ofSetting), () => Effect.sync(() => this.seesStandbys = false))
       )
       : query(ofSetting)
+    this.timeline = String(row?.["timeline"] ?? "")
     const waits = row?.["waits"] === true
     const hasStandby = waits || row?.["has_standby"] === true || hosts > 1
     this.standby = waits && durability === "fsync" ? "synchronous" : hasStandby ? "asynchronous" : "none"
   }).pipe(Effect.ignore)
 
-  readonly keep: Effect.Effect<never> = Effect.forever(Effect.andThen(pause, this.look))
+  /** Runs `afterLook` each time. */
+  keep(afterLook: Effect.Effect<void>): Effect.Effect<never> {
+    return Effect.forever(Effect.all([pause, this.look, afterLook]))
+  }
 }

@@ -3,6 +3,9 @@
 //
 // A _run_ is the time in which one broker has the store. The store lists its last runs, each with the position at which
 // it began. So a broker finds where its former run has ended, even if a recovery broker has had the store since.
+//
+// A broker that fails together with the primary checks nothing. So a run notes the timeline of the server while its
+// standby is asynchronous. If the next run finds that note on another timeline, it marks the store as unchecked.
 import * as PgTypes from "@effect/sql-pg/PgTypes"
 import { Deferred, Effect, Option, Schema, type Scope } from "effect"
 import { randomBytes } from "node:crypto"
@@ -19,11 +22,13 @@ import type { PgAccess } from "./PgAccess.ts"
 import { type Position, type Progress, storedCount } from "./Progress.ts"
 import { type LastCommit, ProgressFile } from "./ProgressFile.ts"
 import { bytesIn, type PgStep, type Query } from "./sql.ts"
+import type { StandbyWatch } from "./StandbyWatch.ts"
 
 /** `at` is the time of the last commit that the run has found. */
 const Run = Schema.Struct({ id: Schema.String, count: Schema.Finite, row: Schema.Finite, at: Schema.Finite })
 type Run = typeof Run.Type
-const Runs = Schema.Struct({ store: Schema.String, runs: Schema.Array(Run) })
+/** `riskedTimeline` is "" unless a failover could lose commits of the last run. */
+const Runs = Schema.Struct({ store: Schema.String, runs: Schema.Array(Run), riskedTimeline: Schema.String })
 type Runs = typeof Runs.Type
 
 const decodeRuns = Schema.decodeUnknownOption(Schema.fromJsonString(Runs))
@@ -78,7 +83,7 @@ const isBefore = (one: Position, other: Position): boolean =>
   one.count < other.count || (one.count === other.count && one.row < other.row)
 
 /** The commits up to `last` that the store lacks. `runs` ends with the run that begins now. */
-export const lostSince = (last: LastCommit, { runs, store }: Runs): Rewind | undefined => {
+export const lostSince = (last: LastCommit, { runs, store }: Pick<Runs, "runs" | "store">): Rewind | undefined => {
   // The former store was adopted and removed, or store.url leads to another one now.
   if (last.store !== store) return undefined
   const index = runs.findIndex(({ id }) => id === last.run)
@@ -96,6 +101,7 @@ export interface RewindParts {
   readonly schema: string
   readonly access: PgAccess
   readonly progress: Progress
+  readonly standbys: StandbyWatch
   /** Undefined if this broker is not the one that opens the store at each start. */
   readonly dataDirectory: string | undefined
   /** Stops all members of the cluster, and puts this record into their stores. */
@@ -110,13 +116,15 @@ export const beginRun = Effect.fnUntraced(function* (
   const { access, dataDirectory, log, progress } = parts
   const file = dataDirectory === undefined ? undefined : new ProgressFile(dataDirectory, log)
   const former = file === undefined ? undefined : yield* file.read
-  const ids = yield* access.transaction(enterRun(parts, former))
+  yield* parts.standbys.look
+  const { run, runs } = yield* access.transaction(enterRun(parts, former))
   let last: Pick<LastCommit, "at" | "unmarked"> = { at: Date.now() }
   progress.onCommit = () => {
     last = { ...last, at: Date.now() }
     file?.changed()
   }
-  if (file !== undefined) yield* file.keep(() => ({ ...ids, ...progress.position, ...last }))
+  if (file !== undefined) yield* file.keep(() => ({ store: runs.store, run, ...progress.position, ...last }))
+  yield* followRisk(parts, runs)
 
   const loss = Deferred.makeUnsafe<never, StoreFailure>()
   const markAndStop = Effect.gen(function* () {
@@ -134,18 +142,38 @@ export const beginRun = Effect.fnUntraced(function* (
   return Deferred.await(loss)
 })
 
-const enterRun = Effect.fnUntraced(function* ({ access, schema }: RewindParts, former: LastCommit | undefined) {
-  const { query } = access
-  yield* access.requireLease
-  const { runs, store } = (yield* readRuns(query, schema)) ?? { store: newId(), runs: [] }
-  const run = { id: newId(), count: yield* storedCount(query, schema), ...yield* readEnd(query, schema) }
-  const all = { store, runs: [...runs, run].slice(-maxRuns) }
-  for (const rewind of [former?.unmarked, former && lostSince(former, all)]) {
-    if (rewind !== undefined) yield* putRecord(query, schema, writeRewind(rewind))
+const riskOf = ({ standby, timeline }: StandbyWatch): string => standby === "asynchronous" ? timeline : ""
+
+const putRuns = (query: Query, schema: string, runs: Runs) =>
+  putRecord(query, schema, { kind: leaseKind, key: runsKey, value: Buffer.from(JSON.stringify(runs)) })
+
+const enterRun = Effect.fnUntraced(
+  function* ({ access, schema, standbys }: RewindParts, former: LastCommit | undefined) {
+    const { query } = access
+    yield* access.requireLease
+    const found = (yield* readRuns(query, schema)) ?? { store: newId(), runs: [], riskedTimeline: "" }
+    const run = { id: newId(), count: yield* storedCount(query, schema), ...yield* readEnd(query, schema) }
+    const runs = { store: found.store, runs: [...found.runs, run].slice(-maxRuns), riskedTimeline: riskOf(standbys) }
+    const isUnchecked = found.riskedTimeline !== "" && found.riskedTimeline !== standbys.timeline
+    const unchecked = isUnchecked ? { from: run.at, until: Date.now(), isUnchecked } : undefined
+    for (const rewind of [former?.unmarked, former && lostSince(former, runs), unchecked]) {
+      if (rewind !== undefined) yield* putRecord(query, schema, writeRewind(rewind))
+    }
+    yield* putRuns(query, schema, runs)
+    yield* access.commit
+    return { run: run.id, runs }
   }
-  yield* putRecord(query, schema, { kind: leaseKind, key: runsKey, value: Buffer.from(JSON.stringify(all)) })
-  yield* access.commit
-  return { store, run: run.id }
+)
+
+/** The transaction that changes the note checks all earlier commits. If it fails, the note stays, and commits report why. */
+const followRisk = Effect.fnUntraced(function* ({ access, schema, standbys }: RewindParts, runs: Runs) {
+  let noted = runs.riskedTimeline
+  const note = (riskedTimeline: string) =>
+    riskedTimeline === noted ? Effect.void : access.transaction(
+      Effect.all([access.requireLease, putRuns(access.query, schema, { ...runs, riskedTimeline }), access.commit])
+    ).pipe(Effect.map(() => noted = riskedTimeline), Effect.ignore)
+  yield* Effect.addFinalizer(() => Effect.timeoutOption(note(""), "2 seconds"))
+  yield* Effect.forkScoped(standbys.keep(Effect.suspend(() => note(riskOf(standbys)))))
 })
 
 /** The span ends now, because other members may have committed later than this one. */

@@ -24,6 +24,8 @@ interface Member {
   writer: number
   /** Set if a member that has noticed lost commits has released the lease. */
   stoppedFor?: Rewound | undefined
+  /** The number of failovers at the last commit. Undefined if the last holder has stopped in order. */
+  timeline?: number | undefined
   readonly content: StoreContent
 }
 
@@ -127,7 +129,7 @@ export class Database {
     const release = () =>
       connection.query(() => {
         const member = this.members.get(name)
-        if (member?.holder === connection) member.holder = null
+        if (member?.holder === connection) Object.assign(member, { holder: null, timeline: undefined })
         return Effect.void
       })
     return Effect.tap(taken, () => Effect.addFinalizer(() => Effect.ignore(release())))
@@ -186,7 +188,9 @@ export class Database {
       const loss = host === "" ? this.standby.lossOf(this.standby.files.get(name)) : undefined
       if (loss !== undefined) this.standby.mark(member.content, loss)
       if (host === "") this.standby.files.delete(name)
-      return Object.assign(member, { writer: token }).content
+      const { rewinds } = this.standby
+      if (member.timeline < rewinds.length) this.standby.mark(member.content, rewinds[member.timeline], true)
+      return Object.assign(member, { writer: token, timeline: rewinds.length }).content
     }
     const owners: OwnerTable = {
       change: (changes, minToken) => withLease(() => this.change(name, changes, minToken)),
@@ -256,6 +260,7 @@ export class Database {
         // A new connection of a writer ends the former one. So an attempt does not take effect after a later one.
         if (attempt < written) return Effect.void
         written = attempt
+        this.members.get(name).timeline = this.standby.rewinds.length
         return current().write(changes, now)
       }, "commit")
     }

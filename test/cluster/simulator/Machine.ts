@@ -100,7 +100,7 @@ const decodeFlags = (flags: Record<string, unknown>): LoadedSettings => {
 /** A node is right to log these errors while it cannot use the database. */
 const errorsOfAnOutage = [
   "store: takes no changes",
-  "store: the database has gone back in time",
+  "store: the database has lost commits",
   "cluster: the lease of this node has run out",
   "cluster: this node reaches neither the database nor all members"
 ]

@@ -48,9 +48,12 @@ export class Standby {
     return this.rewinds.find(({ first, last }) => first <= transaction && transaction <= last)
   }
 
-  mark(content: StoreContent, rewound: Rewound): void {
-    rewound.noticedAt = this.world.now
-    const records = [writeRewind({ from: Date.now() - (this.world.now - rewound.from), until: Date.now() })]
+  /** The time span of an unchecked mark excuses nothing after the promotion. */
+  mark(content: StoreContent, rewound: Rewound, isUnchecked = false): void {
+    if (!isUnchecked) rewound.noticedAt = this.world.now
+    const records = [
+      writeRewind({ from: Date.now() - (this.world.now - rewound.from), until: Date.now(), isUnchecked })
+    ]
     Effect.runSync(content.engine.commit({ ...noChanges, records }, content.highest.committedAt))
   }
 }
