@@ -35,7 +35,10 @@ if (SABOTAGE && !Object.hasOwn(sabotages, SABOTAGE)) {
   refuse(`SABOTAGE must be one of: ${Object.keys(sabotages).join(", ")}`)
 }
 const allLoads = [...extraLoadNames, ...loadNames]
-const wanted = (LOADS || "all").split(",").flatMap((name) => name === "all" ? loadNames : name === "none" ? [] : name)
+// The checks of the loads allow for no lost commit.
+const wanted = (LOADS || (mode.limits.includes("lost commits") ? "none" : "all")).split(",").flatMap((name) =>
+  name === "all" ? loadNames : name === "none" ? [] : name
+)
 if (wanted.some((name) => !allLoads.includes(name))) refuse(`LOADS must be none, or some of: all,${allLoads.join(",")}`)
 const loads = allLoads.filter((name) => wanted.includes(name))
 const jobs = TRACE || SABOTAGE ? 1 : Math.min(seeds, numberIn("JOBS", 1))
