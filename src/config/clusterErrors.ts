@@ -56,7 +56,9 @@ export const clusterErrors = ({ cluster, connection, store }: Settings): Readonl
   const error = (key: string, message: string) => found.push({ paths: [["cluster", key], ["cluster"]], message })
   if (!isClustered(cluster)) return found
   if (cluster.ownership === "database") {
-    if (store.engine !== "postgres") error("ownership", `"database" needs a store in PostgreSQL: set store.url`)
+    // A SQLite store may be about to move there.
+    const hasDatabase = store.engine === "postgres" || (store.engine === "sqlite" && store.url !== "")
+    if (!hasDatabase) error("ownership", `"database" needs a store in PostgreSQL: set store.url`)
     else if (store.durability === "memory") error("ownership", `"database" needs store.durability = "fsync"`)
   }
   if (cluster.secret !== "" && cluster.secretFile !== "") {

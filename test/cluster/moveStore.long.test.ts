@@ -140,7 +140,8 @@ describe.skipIf(missingPostgres !== undefined)(`store move ${missingPostgres ?? 
     await fill(a, "first")
     await eventually("each store has a replica", () => replicas().length === 2)
     for (const node of nodes) {
-      node.args = [...node.args, ...at(database.sharedUrl)]
+      const spelledOut = node === b ? ["--set", "store.engine=postgres", "--set", "cluster.ownership=database"] : []
+      node.args = [...node.args, ...at(database.sharedUrl), ...spelledOut]
       if (node === b) {
         await refusesMove(b, "another database than that of a@test", ...at(PostgresDatabase.create().sharedUrl))
       }

@@ -1,7 +1,9 @@
 // Real nodes whose only setting for PostgreSQL is `store.url`: which store each one gets, and who owns the sessions.
 // FORMER names the executable of the previous release.
 import { assert, describe, it } from "@effect/vitest"
+import { clusterSchemaOf } from "../../src/store/postgres/cluster/clusterSchema.ts"
 import { eventually } from "../support/eventually.ts"
+import { freePort } from "../support/freePort.ts"
 import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
 import { releaseOnly } from "../support/releaseCheck.ts"
 import { connectDevice, putToSleep, sendToAll, StoredNode, twoNodes, wakeAll } from "./StoredNode.ts"
@@ -95,6 +97,24 @@ describe.skipIf(missingPostgres !== undefined)(`store.url ${missingPostgres ?? "
     })
     assert.match(node.log, /cluster: listening.* address=unix:/)
     await wakeAll(node.port, ["second"])
+  })
+
+  it("a single node invites a peer with workers, and refuses one with SQLite", releaseOnly, async () => {
+    const database = PostgresDatabase.create()
+    const [url, port] = [database.sharedUrl, await freePort(4)]
+    using a = await StoredNode.make(...at(url))
+    await a.start(1)
+    await fill(a)
+    const line = await a.succeeds("ctl", "cluster", "invite", "--listen", `127.0.0.1:${port}`)
+    const [joining = ""] = /--cluster .*/.exec(line) ?? []
+    using b = await StoredNode.make(...joining.split(" "), "--cluster-listen", `127.0.0.1:${port + 1}`)
+    await databaseDecides(a)
+    const stage = `SELECT beats > 4 FROM ${clusterSchemaOf("emqttd")}.member`
+    await eventually("the node has read its own stage", () => database.query(stage) === "t", { pauseMillis: 300 })
+    assert.include((await b.launch(1).ended).stderr, "needs the same store.url")
+    await restart(b, [...b.args, ...at(url)], 2)
+    await b.linked(3)
+    await wakeAll(b.port, ["first"])
   })
 
   it("a cluster with gossip goes over to the database when its last node restarts", async () => {

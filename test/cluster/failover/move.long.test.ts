@@ -3,7 +3,7 @@ import { eventually } from "../../support/eventually.ts"
 import { missingPostgres, PostgresDatabase } from "../../support/PostgresServer.ts"
 import { failoverCase } from "./failoverCase.ts"
 
-const moments = [/store: copying/, /store: copied/, /store: moved/, /new member in the database/]
+const kills = [[/store: copying/, /store: copied/], [/store: moved/], [/new member in the database/]]
 
 failoverCase({
   name: "move",
@@ -14,8 +14,7 @@ failoverCase({
     const { sharedUrl } = PostgresDatabase.create()
     await site.begin({})
     for (const [at, node] of site.nodes.entries()) {
-      const first = (seed + at) % moments.length
-      await site.move(node, { storeUrl: () => sharedUrl }, moments.slice(first, first + 2))
+      await site.move(node, { storeUrl: () => sharedUrl }, kills[(seed + at) % kills.length])
     }
     await eventually("the database decides", () => site.nodes.every(({ log }) => log.includes("the database decides")))
     await site.fail(site.bridgeNode, "SIGKILL")

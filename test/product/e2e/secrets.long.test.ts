@@ -27,7 +27,7 @@ const planted = (web: string, away: string) => {
   return {
     cluster: { secret: "SESAMEcluster0123456789", token: "SESAMEtoken0123456789" },
     acme: { directory: `https://${away}/dir?key=SESAMEacme`, eab_key: "SESAMEeab", dns_command: ["true", "SESAMEdns"] },
-    store: { url: `postgres://me:SESAMEstore@${away}/db?password=SESAMEstoreQuery` },
+    store: { engine: "sqlite", url: `postgres://me:SESAMEstore@${away}/db?password=SESAMEstoreQuery` },
     jwt_issuers: { other: { issuer: ["other"], jwks_url: `${web}/keys?key=SESAMEissuer` } },
     auth_jwt: { secret: "SESAMEjwt".padEnd(40, "x"), jwks_url: `${web}/keys?key=SESAMEjwks` },
     auth_http: { ...request("auth"), ...request("super"), ...request("acl"), headers: ["X-Key: SESAMEheader"] },

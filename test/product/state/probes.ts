@@ -153,6 +153,8 @@ export const probes = {
   outboxes: async (node) => {
     const [own, other] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`]
     Object.assign(node.settings, { "node.name": "own@test", "cluster.listen": own, "cluster.max_backoff": "200ms" })
+    // The peer has its store in SQLite.
+    if (node.database !== undefined) node.settings["cluster.ownership"] = "gossip"
     const startPeer = otherBroker(node, { "node.name": "other@test", "cluster.listen": other, "cluster.peers": own })
     return {
       write: async (values) => {
