@@ -314,10 +314,9 @@ export interface PackedBatches {
 
 /**
  * Whether the commits of a database server wait for a standby. "none": the server shows no standby. A managed service may
- * still replicate its disk. The most alarming comes first.
+ * still replicate its disk.
  */
-export const standbys = ["asynchronous", "none", "synchronous"] as const
-export type Standby = (typeof standbys)[number]
+export type Standby = "synchronous" | "asynchronous" | "none"
 
 /** To read a page, pass the last key of the previous page. An empty page means the end. */
 export interface Engine {

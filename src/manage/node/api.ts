@@ -4,7 +4,6 @@ import { HttpApiEndpoint } from "effect/http-api"
 import { sumOf } from "../../base/std/collections.ts"
 import type { Severity } from "../../metrics/AlertKind.ts"
 import { healthStates } from "../../metrics/AlertRow.ts"
-import { standbys } from "../../store/Engine.ts"
 import { type All, merged, missing } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
 import { Refused } from "../errors.ts"
@@ -35,6 +34,9 @@ const Health = Schema.Struct({
 })
 
 const LastBackup = Schema.Struct({ state: Schema.Literals(backupStates), age_seconds: Schema.NullOr(Schema.Finite) })
+
+/** The most alarming comes first. */
+const standbys = ["asynchronous", "none", "synchronous"] as const
 
 export const Status = Schema.Struct({
   version: Schema.String,

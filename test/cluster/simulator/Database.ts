@@ -34,6 +34,8 @@ interface Writes {
   /** Makes a write, unless the database lacks an earlier one. The holder remembers it if it `counts`. */
   <A>(connection: DatabaseConnection, run: () => QueryResult<A>, counts?: "renewal" | "commit"): QueryResult<A>
   readonly whenLost: Effect.Effect<never, StoreFailure>
+  /** True if each further write fails. */
+  readonly areRefused: () => boolean
 }
 
 const queryMillis = 5_000
@@ -169,7 +171,10 @@ export class Database {
           }))
       })
     const marking = Effect.flatMap(Deferred.await(noticed), (loss) => Effect.retry(mark(loss), { times: 2 }))
-    return Object.assign(write, { whenLost: Effect.andThen(Effect.ignore(marking), wentBack) })
+    return Object.assign(write, {
+      areRefused: () => lossNow() !== undefined,
+      whenLost: Effect.andThen(Effect.ignore(marking), wentBack)
+    })
   }
 
   private tenure(connection: DatabaseConnection, row: Member["row"]): Tenure {
@@ -208,6 +213,7 @@ export class Database {
     return {
       schema: `member_${name}`,
       owners,
+      writesAreRefused: write.areRefused,
       renew: withLease(
         (member) => {
           member.row = { ...member.row, beats: member.row.beats + 1 }

@@ -108,13 +108,14 @@ const checkList = (index, node: string, sessions): void => {
 
 /**
  * This rule holds after each change of a row, so two resumable sessions of a client are never in use. A broker that has
- * lost its lease does not count, because it can store nothing.
+ * lost its lease or its commits does not count, because it can store nothing.
  */
 export const checkOwner = (brokers, { members, owners }, clientId: string): void => {
   const row = owners.get(clientId)
   for (const { engine: { lease }, sessions } of brokers) {
     const session = sessions.get(clientId)
     if (row === undefined || session === undefined || members.get(lease.name)?.row.epoch !== lease.epoch) continue
+    if (lease.tenure.writesAreRefused()) continue
     const isInUse = session.connected && session.expiryMillis > 0 && !session.move.isOutdated &&
       session.move.token >= row.began
     rule(!isInUse || row.node === lease.name, `only the owner serves ${clientId}`)
