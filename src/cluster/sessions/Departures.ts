@@ -149,8 +149,9 @@ export class Departures {
       if (move.phase === "sending") move.routes = routes
       const event = routes.epoch === 0 ? "late stored" : "stored"
       const ownership = this.options.ownership()
-      if (event === "late stored" && move.phase === "finishing" && ownership.confirmEnd !== undefined) {
-        ownership.confirmEnd(move, (mayEnd) => this.moves.fire(move, mayEnd ? event : "failed"))
+      const givesCopyUp = move.phase === (event === "stored" ? "sending" : "finishing")
+      if (givesCopyUp && ownership.confirmArrival !== undefined) {
+        ownership.confirmArrival(move, (isSafe) => this.moves.fire(move, isSafe ? event : "failed"))
       } else this.moves.fire(move, event)
     }
   }

@@ -41,8 +41,8 @@ export interface Ownership extends RemoteSessions, BusPart, Partial<MembersListe
   refused?(peer: string, order: OwnerOrder): void
   /** "ended" refuses the session. */
   decideArrival(session: ArrivedSession): "ended" | "complete"
-  /** The other node has all of the session. With false, this node keeps its copy as after a move that broke off. */
-  confirmEnd?(order: Order, done: (mayEnd: boolean) => void): void
+  /** Precedes the steps that outdate and delete the copy on this node. With false, the move breaks off. */
+  confirmArrival?(order: Order, done: (isSafe: boolean) => void): void
   /** This node has carried out the order, or will not do so. */
   orderDone?(order: Order): void
   /** An arriving session is on disk, and this node is about to say so. */

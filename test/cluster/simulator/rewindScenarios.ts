@@ -4,6 +4,8 @@ import { databaseHost } from "./DatabaseServer.ts"
 import type { Machine } from "./Machine.ts"
 import type { Stage } from "./Stage.ts"
 
+const phaseOn = ({ broker }: Machine, side: string) => [...broker.clusteredNode.takeover[side].moves.all][0]?.phase
+
 const failOver = async ({ database, world }: Stage, promote: () => void): Promise<void> => {
   const start = database.server.stop()
   await world.advance(1_000)
@@ -23,7 +25,6 @@ export const rewindScenarios: Record<string, (stage: Stage) => Promise<void>> = 
     for (let number = 0; number < 1_100; number++) publisher.publish("data", `${number}`, 1)
     await world.advance(5_000)
     meter.workMillis = 600_000
-    const phaseOn = ({ broker }: Machine, side: string) => [...broker.clusteredNode.takeover[side].moves.all][0]?.phase
     const { journal } = a.broker.services
     await stage.visit(meter, b, 0)
     while (phaseOn(a, "departures") !== "finishing" || journal.commits.oldestBatchMillis > 0) await world.advance(0.05)
@@ -38,6 +39,26 @@ export const rewindScenarios: Record<string, (stage: Stage) => Promise<void>> = 
     meter.workMillis = 0
     await stage.visit(meter, a, 10_000)
     assert.equal(new Set(meter.received.map(({ payload }) => payload)).size, 1_100)
+  },
+
+  "a node that has lost no commit still serves a session whose change of owner is lost": async (stage) => {
+    const { a, b, database, world } = stage
+    const meter = stage.client("sub0")
+    database.standby.exists = true
+    await stage.visit(meter, a)
+    meter.leave("disconnect")
+    await world.advance(1_000)
+    await stage.visit(meter, b, 0)
+    while (b.broker.sessions.get(meter.id) === undefined) await world.advance(0.05)
+    const promote = database.lag()
+    while (phaseOn(b, "arrivals") === "installing") await world.advance(0.05)
+    world.after(100, () => b.kill())
+    await failOver(stage, promote)
+    await world.advance(8_000)
+    b.start()
+    await world.advance(20_000)
+    await stage.visit(meter, a)
+    assert.equal(meter.visit.sessionPresent, true)
   },
 
   "a node that has not noticed the loss does not deny a session that its store has again": async (stage) => {

@@ -1,4 +1,4 @@
-// Holds back the two steps of a move that would destroy a session if the database had gone back in time unnoticed. Each
+// Holds back the steps of a move that would destroy a session if the database had gone back in time unnoticed. Each
 // waits for a renewal of the lease, which fails in a database that lacks a commit of this node (store/postgres/Progress.ts).
 // Plain code in the cluster's turns. Owned by DatabaseOwnership.
 import type { HeldLease } from "../../../store/shared/HeldLease.ts"
@@ -40,9 +40,9 @@ export class CheckedMoves {
 
   /**
    * This node cannot notice that a failover has lost only the receiver's last commits. But a later renewal on the same
-   * server would be lost with them. So the copy may end after such a renewal, and has to stay if the server has changed.
+   * server would be lost with them. So the move may go on after such a renewal, and breaks off if the server has changed.
    */
-  confirmEnd(order: Order, done: (mayEnd: boolean) => void): void {
+  confirmArrival(order: Order, done: (isSafe: boolean) => void): void {
     const { hasAsynchronousStandby, lease } = this.options
     if (hasAsynchronousStandby()) this.afterRenewal(order, () => done(lease.contact === this.contacts.get(order)))
     else done(true)

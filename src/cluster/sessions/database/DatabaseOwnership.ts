@@ -222,8 +222,8 @@ export class DatabaseOwnership implements Ownership {
     return "ready"
   }
 
-  confirmEnd(order: Order, done: (mayEnd: boolean) => void): void {
-    this.checkedMoves.confirmEnd(order, done)
+  confirmArrival(order: Order, done: (isSafe: boolean) => void): void {
+    this.checkedMoves.confirmArrival(order, done)
   }
 
   private isOverruled({ clientId, peer, token, wanted }: Order): boolean {
