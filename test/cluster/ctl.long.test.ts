@@ -28,7 +28,7 @@ describe("emqttd ctl cluster", () => {
     assert.deepInclude(joined, { code: 0, stdout: "joined: a@test\n", stderr: "" })
     const status = await a.ctl("cluster", "status")
     assert.strictEqual(status.code, 0)
-    assert.match(status.stdout, new RegExp(`^a@test +alive +\\S+Z +self +- +${a.address} +\\S+ +0 +0 bytes$`, "m"))
+    assert.match(status.stdout, new RegExp(`^a@test +alive +\\S+Z +self +- +${a.address} +\\S+ +0 +0 bytes +\\S`, "m"))
     assert.match(
       status.stdout,
       new RegExp(`^b@test +alive +\\S+Z +up +\\S+Z +${b.address} +${packageJson.version} `, "m")

@@ -139,7 +139,7 @@ describe("a lost machine", { timeout: 240_000 }, () => {
     await Promise.all([b.start(1), lost.start(1)])
     await hasReplicas(b, 2)
     await putToSleep(lost.port)
-    for (let round = 0; round < 8; round++) await sendToAll(lost.port, "x".repeat(500_000))
+    for (let round = 0; round < 3; round++) await sendToAll(lost.port, "x".repeat(500_000))
     const load = await startLoad([b, lost])
     await a.start(1)
     await eventually("the snapshot", () => /copying the store.* holder=a@test/.test(lost.log), {

@@ -7,6 +7,7 @@ import { Refusal } from "../../cluster/links/handshake.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { ClusteredNode } from "../../manage/cluster/ClusteredNode.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
+import { OnMigration } from "../store/OnMigration.ts"
 
 /** A running peer has its link within this time, in ms. */
 const dialMillis = 1_000
@@ -14,6 +15,7 @@ const dialMillis = 1_000
 const formerLinkMillis = 10_000
 /** The routes of a large fleet need some seconds. In ms. */
 const routesMillis = 10_000
+const extensionMillis = 5_000
 const replicaMillis = 1_000
 
 export const meetPeers = Effect.fnUntraced(function* (node: ClusteredNode, settings: Settings, log: EventLog) {
@@ -28,7 +30,8 @@ export const meetPeers = Effect.fnUntraced(function* (node: ClusteredNode, setti
   const isRefused = () =>
     [...dialer.targets].some(({ name = "", refusal }) => refusal === Refusal.Name && !peers.has(name))
   if (isRefused()) yield* Effect.timeoutOption(until(() => !isRefused()), formerLinkMillis)
-  yield* Effect.raceFirst(until(() => node.gate.closedBecause === undefined), node.whenExpelled)
+  const extendStart = Effect.forever(Effect.delay(Effect.sync(yield* OnMigration), extensionMillis))
+  yield* Effect.raceAllFirst([until(() => node.gate.closedBecause === undefined), node.whenExpelled, extendStart])
   const unknown = () => [...peers.keys()].filter((name) => !routes.knows(name))
   yield* untilNone(() => unknown().length, routesMillis)
   // The replica of a small store is made in a moment. The first acknowledgements then have two copies too.
