@@ -26,6 +26,10 @@ export const meetPeers = Effect.fnUntraced(function* (node: ClusteredNode, setti
     return (seeds.length > 0 || discovery === "") &&
       seeds.every(({ failures, name = "" }) => failures > 0 || name === self.name || peers.has(name))
   }
+  // A new worker gives its first attempts up, until another worker has told it which cluster it belongs to.
+  if (settings.node.worker > 1) {
+    for (const target of dialer.targets) if (!target.isMember && target.failures === 0) target.nextAt = 0
+  }
   yield* Effect.timeoutOption(until(hasTriedAll), dialMillis)
   const isRefused = () =>
     [...dialer.targets].some(({ name = "", refusal }) => refusal === Refusal.Name && !peers.has(name))

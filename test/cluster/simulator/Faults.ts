@@ -198,10 +198,9 @@ export class Faults {
         return this.replaceDisks(machine, millis(), (worker) => worker.replaceDisk(), done)
       case "rolled-back disk":
         if (!workers.every(hasCurrentReplica)) return this.cause("power failure", machine, done)
-        // The holder reports its position when the link has ended, and no rollback is faster than that.
         return this.replaceDisks(
           machine,
-          8_000 + millis(),
+          millis(),
           (one) => one.disk = this.snapshots.get(one) ?? one.disk,
           done
         )

@@ -6,6 +6,7 @@ import { readStoredMember, storedMemberRecord } from "../../../src/store/workers
 import { expectResumed, loseC, send, sleeper, statesOn } from "./adoptionScenarios.ts"
 import type { Machine } from "./Machine.ts"
 import type { Stage } from "./Stage.ts"
+import { Process } from "./World.ts"
 
 // The replicas form a ring: a gives its own to b, b to c, and c to a.
 
@@ -192,6 +193,21 @@ export const replicaScenarios: Record<string, (stage: Stage) => Promise<void>> =
     c.start()
     await awaitSuccessor(stage)
     assert.equal(c.setAside.length, 1)
+    await expectResumed(stage, client, c, payloads)
+  },
+
+  "replica: a disk snapshot is recognized although the links of the former process have not ended": async (stage) => {
+    const { a, c, world } = stage
+    const snapshot = c.disk.clone()
+    const client = await sleeper(stage, c)
+    const payloads = await send(stage, a, client, "m")
+    c.losePower()
+    c.disk = snapshot
+    // The sockets of the former process get no reset.
+    c.process = new Process("c")
+    await world.advance(2_000)
+    c.start()
+    await awaitSuccessor(stage)
     await expectResumed(stage, client, c, payloads)
   },
 

@@ -11,7 +11,7 @@ const Claim = Schema.Struct({
   chosen: Schema.Finite,
   /** The last starts. Missing if the store cannot have a replica. */
   history: Schema.optional(Schema.Struct({ starts: Schema.Array(Position), commit: Schema.Finite })),
-  /** True while this process has taken no message and no session. */
+  /** True while this process has had no message from a client, and no link to another machine. */
   isUnused: Schema.Boolean,
   isWorker: Schema.Boolean,
   /** Only for a recovery broker. */

@@ -14,6 +14,7 @@ import type { Claim } from "./Claim.ts"
 
 /** If no adoption has begun this long after the first handshake of a process, it joins without one. In ms. */
 const patienceMillis = 60_000
+const settleMillis = 500
 
 /** The newest replica of the store with which this node knows the member. One that cannot be read counts too. */
 export const replicaOf = ({ routes, storeReplicas }: RestoredNode, member: string): LocatedReplica | undefined => {
@@ -43,6 +44,7 @@ export class ReturningStores {
   private readonly needs: Needs
   /** The first and the last handshake of each process that waits. */
   private readonly waits = new Map<string, { readonly epoch: number; readonly since: number; lastAt: number }>()
+  private readonly settlesAt = new Map<string, number>()
 
   constructor(node: RestoredNode, needs: Needs) {
     this.node = node
@@ -58,13 +60,15 @@ export class ReturningStores {
       this.onDue.emit(name)
       return this.isPatient(name, epoch)
     }
+    if (this.awaitsPosition(name, claim)) return true
     const known = routes.parts.replaced.sinceOf(name)
     if (known === claim.since || claim.history === undefined || claim.chosen > 0) return false
     // The workers of a node link to each other, and a recovery broker cannot meet one that has a link to its name.
     const isSibling = (other: string) => claim.isWorker && areSiblings(name, other)
     if ([...adoptions.all()].some((one) => isSibling(one.member) && isUnderWay(one))) return true
+    if (known === undefined) return false
     if (this.unadopted().some(isSibling)) return this.isPatient(name, epoch)
-    const unheard = known === undefined ? [] : possibleHolders(this.node, name).filter((one) => this.isUnheard(one))
+    const unheard = possibleHolders(this.node, name).filter((one) => this.isUnheard(one))
     return unheard.some((one) => links.peers.has(one) ? this.isPatient(name, epoch) : reconciler.awaited.awaits(one))
   }
 
@@ -88,9 +92,17 @@ export class ReturningStores {
     if (replica === undefined || history === undefined || replica.epoch < chosen) return false
     if (replica.position.commit === 0 || adoptionOf(this.needs.adoptions, replica) !== undefined) return false
     if (replica.since !== since) return true
-    // The adoption would fence this store. If it has taken messages since, the holder sets the replica aside instead.
+    // The adoption would fence this store. If it has served since, the holder sets the replica aside instead.
     const isOlder = replica.position.commit < (history.starts[0]?.commit ?? 0)
     return isUnused && !isOlder && !hasMade(history, replica.position)
+  }
+
+  /** A holder reports the exact position only when its link has ended, and this handshake has just ended such a link. */
+  private awaitsPosition(name: string, { isUnused }: Claim): boolean {
+    const { needs: { now }, node, settlesAt } = this
+    if (!isUnused || replicaOf(node, name) === undefined) return false
+    if (node.links.links.has(name)) settlesAt.set(name, now() + settleMillis)
+    return now() < (settlesAt.get(name) ?? 0)
   }
 
   private isPatient(name: string, epoch: number): boolean {
@@ -108,6 +120,7 @@ export class ReturningStores {
 
   tick(now: number): void {
     for (const [name, { lastAt }] of this.waits) if (now - lastAt > patienceMillis) this.waits.delete(name)
+    for (const [name, at] of this.settlesAt) if (now > at) this.settlesAt.delete(name)
   }
 }
 

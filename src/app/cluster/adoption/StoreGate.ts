@@ -50,6 +50,8 @@ export class StoreGate implements BusPart, LinkGate {
   private readonly promises = new Map<string, { readonly host: string; readonly until: number }>()
   /** The members that make this node wait, each with the time of its last refusal. */
   private readonly waitsFor = new Map<string, number>()
+  /** True after the first link to another machine. */
+  private hasMetOthers = false
 
   constructor(node: RestoredNode, needs: GateNeeds) {
     this.node = node
@@ -65,14 +67,13 @@ export class StoreGate implements BusPart, LinkGate {
 
   private get own(): Claim {
     const { needs: { counters, host, replication }, node: { membership, storedMember } } = this
-    const taken = counters.messages_received_qos1_total + counters.messages_received_qos2_total +
-      counters.forward_received_total + counters.sessions_moved_in_total
+    const published = counters.messages_received_qos1_total + counters.messages_received_qos2_total
     return {
       store: storeIdOf(storedMember),
       since: storedMember.since,
       chosen: storedMember.chosen ?? 0,
       history: replication && { ...replication.history, starts: replication.history.starts.slice(-maxStarts) },
-      isUnused: taken === 0,
+      isUnused: published === 0 && !this.hasMetOthers,
       isWorker: membership.machines.workers.size > 0,
       host: host?.membership.self
     }
@@ -172,6 +173,7 @@ export class StoreGate implements BusPart, LinkGate {
 
   linkUp({ name }: Peer): void {
     this.waitsFor.delete(name)
+    this.hasMetOthers ||= !this.node.membership.machines.workers.has(name)
     // Its recovery broker has started, so the record keeps the member out from now on.
     this.promises.delete(name)
   }
