@@ -45,7 +45,7 @@ describe("a simulated cluster", suiteOptions, () => {
     ["no-wait", "gossip", "crash", /: session /],
     ["no-dedup", "gossip", "freeze", /: duplicate /],
     ["early-ack", "gossip", "crash", /: lost /],
-    ["no-holder", "gossip", "lost machine", /: lost /],
+    ["no-holder", "gossip", "lost machine", /: error .* lacks a commit of /],
     ["no-gate", "gossip", "replaced disk", /: (lost|session) /],
     ["no-puback", "gossip", "crash", /: lost /, "sparse"],
     ["no-tail", "gossip", "crash", /: stale /],
