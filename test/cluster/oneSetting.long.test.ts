@@ -131,6 +131,17 @@ describe.skipIf(missingPostgres !== undefined)(`store.url ${missingPostgres ?? "
     await wakeAll(b.port, ["first", "second"])
   })
 
+  it("workers with gossip go over to the database, also if there are fewer of them", releaseOnly, async () => {
+    const args = [...at(PostgresDatabase.create().sharedUrl), ...set("store.engine=postgres")]
+    const former = process.env["FORMER"]
+    using node = await StoredNode.make(...args, ...former === undefined ? set("cluster.ownership=gossip") : [])
+    await node.start(3, former)
+    await fill(node)
+    await restart(node, args, 2)
+    await databaseDecides(node)
+    await wakeAll(node.port, ["first"])
+  })
+
   it("a cluster whose nodes have different databases stays linked, with gossip", releaseOnly, async () => {
     const { nodes, upgrade } = await gossipPair([
       PostgresDatabase.create().sharedUrl,
