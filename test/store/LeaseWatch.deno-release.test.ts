@@ -35,15 +35,14 @@ describe("a lease is lost", () => {
     assert.deepStrictEqual(times, [2_500, 3_500, 12_000, 12_000])
   })
 
-  it("only ten seconds after a restart of the database", () => {
-    assert.strictEqual(
-      lostAt((now) => now <= 2_000 ? { beats: now } : { holder: "disconnected", contact: "2" }),
-      12_500
-    )
+  it("only three seconds after a restart of the database, and ten behind a pooler", () => {
+    const times = (["disconnected", "unknown"] as const)
+      .map((holder) => lostAt((now) => now <= 2_000 ? { beats: now } : { holder, contact: "2" }))
+    assert.deepStrictEqual(times, [5_500, 12_500])
   })
 
-  it("only ten seconds after the watching node has lost touch with the database", () => {
-    assert.strictEqual(lostAt((now) => now > 2_000 && now < 20_000 ? undefined : stopsAs("disconnected")(now)), 30_000)
+  it("only three seconds after the watching node has lost touch with the database", () => {
+    assert.strictEqual(lostAt((now) => now > 2_000 && now < 20_000 ? undefined : stopsAs("disconnected")(now)), 23_000)
   })
 
   it("only after ten seconds if all nodes start, while the member itself need not wait so long", () => {

@@ -1,6 +1,6 @@
 // A failure detector: checks the heartbeats in the leases of the members from one roster after the other. Pure. It
 // compares no clocks of different machines. Silence counts only while this node itself has an unbroken contact with the
-// database. So after a restart or a failover of the database, every holder gets the whole time to renew its lease.
+// database. So after a restart or a failover of the database, every holder gets time to connect again.
 import type { MemberRow, Roster } from "./SharedDatabase.ts"
 
 /** The pause between two renewals of a lease. */
@@ -14,6 +14,8 @@ export const allowedSilence: { readonly [Holder in MemberRow["holder"]]: number 
   disconnected: 1_500,
   released: 0
 }
+/** After a break of the contact, a holder that was at work before has this time to connect again. */
+const reconnectMillis = 3_000
 /** A longer pause between two rosters breaks the contact. A member that has not called for so long has given up. */
 const longestPauseMillis = 3_000
 
@@ -23,6 +25,8 @@ interface Watched {
   readonly calledAt: number
   /** True if the watch has seen the holder at work. */
   readonly wasHeld: boolean
+  /** The same for the time before the last break of the contact. */
+  readonly wasHeldEarlier: boolean
 }
 
 export class LeaseWatch {
@@ -33,7 +37,7 @@ export class LeaseWatch {
   /** `now` is a monotonic time in ms. */
   see({ contact, members }: Roster, now: number): void {
     const isUnbroken = contact === this.contact && now - this.seenAt <= longestPauseMillis
-    const next = (row: MemberRow) => follow(isUnbroken ? this.watched.get(row.name) : undefined, row, now)
+    const next = (row: MemberRow) => (isUnbroken ? follow : begin)(this.watched.get(row.name), row, now)
     this.watched = new Map(members.map((row) => [row.name, next(row)]))
     this.contact = contact
     this.seenAt = now
@@ -60,7 +64,8 @@ export class LeaseWatch {
   isLost(name: string): boolean {
     const watched = this.watched.get(name)
     if (watched === undefined) return false
-    return watched.wasHeld ? this.isVacant(name) : this.seenAt - watched.silentSince >= leaseMillis
+    if (watched.wasHeld) return this.isVacant(name)
+    return this.seenAt - watched.silentSince >= (watched.wasHeldEarlier ? reconnectMillis : leaseMillis)
   }
 
   /** True if the member is starting and waits for its store. */
@@ -69,14 +74,24 @@ export class LeaseWatch {
   }
 }
 
+const isHeld = ({ holder }: MemberRow): boolean => holder === "connected" || holder === "unknown"
+
+const begin = (before: Watched | undefined, row: MemberRow, now: number): Watched => ({
+  row,
+  silentSince: now,
+  calledAt: -Infinity,
+  wasHeld: isHeld(row),
+  wasHeldEarlier: before !== undefined && (before.wasHeld || before.wasHeldEarlier)
+})
+
 const follow = (before: Watched | undefined, row: MemberRow, now: number): Watched => {
-  const isHeld = row.holder === "connected" || row.holder === "unknown"
-  if (before === undefined) return { row, silentSince: now, calledAt: -Infinity, wasHeld: isHeld }
+  if (before === undefined) return begin(before, row, now)
   const isRenewed = row.token !== before.row.token || row.beats !== before.row.beats
   return {
     row,
     silentSince: isRenewed ? now : before.silentSince,
     calledAt: row.calls === before.row.calls ? before.calledAt : now,
-    wasHeld: before.wasHeld || isHeld || isRenewed
+    wasHeld: before.wasHeld || isHeld(row) || isRenewed,
+    wasHeldEarlier: before.wasHeldEarlier
   }
 }

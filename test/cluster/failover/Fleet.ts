@@ -54,6 +54,7 @@ export class Fleet {
   private readonly atRemote: Device
   private ticks: ReturnType<typeof setInterval> | undefined
   private isNapping = false
+  private urgent = new Set<Sender>()
 
   constructor(parts: FleetParts) {
     this.parts = parts
@@ -114,6 +115,12 @@ export class Fleet {
       .filter(({ losses }) => losses > 0).map(({ name }) => name)
   }
 
+  /** The messages whose publishers have got an error. */
+  get refused(): ReadonlyArray<string> {
+    return this.sent.filter(({ isAcknowledged, wait }) => !isAcknowledged && wait.to < Infinity)
+      .map(({ payload }) => payload)
+  }
+
   /** The clients that never sleep, and whose connection the other side has closed. */
   get disconnected(): ReadonlyArray<string> {
     return [...this.senderLines, ...this.steady.map(({ line }) => line)]
@@ -139,8 +146,12 @@ export class Fleet {
     await Promise.all(this.sleepers.map(({ line }) => delay(this.parts.random(500)).then(() => line.wake())))
   }
 
-  /** Waits until each device that stays awake has got a new message of each publisher, or has lost its session. */
-  async served(): Promise<void> {
+  /**
+   * Waits until each device that stays awake has got a new message of each publisher, or has lost its session. With
+   * `isUrgent`, each publisher sends such a message as soon as it can.
+   */
+  async served({ isUrgent = false } = {}): Promise<void> {
+    if (isUrgent) this.urgent = new Set(this.senders)
     const marks = this.senders.map(({ name, sent }) => ({ name, sent, from: sent.length }))
     const awake = [this.atRemote, ...this.steady, ...this.sleepers.filter(({ line }) => line.isAwake)]
     for (const { subscriber, wants } of this.isNapping ? awake : [this.atRemote, ...this.devices]) {
@@ -173,6 +184,12 @@ export class Fleet {
   /** One publisher sends a few messages at once. It waits for their acks, so a slow machine gets fewer messages. */
   private publish(): void {
     const { hasAllKinds, random, tell } = this.parts
+    for (const one of this.urgent) {
+      const message = one.isIdle ? one.publish(one === this.remote ? "remote/all" : "local/all", 0) : undefined
+      if (message === undefined) continue
+      this.urgent.delete(one)
+      tell(`PUBLISH ${message.payload} to all`)
+    }
     const sender = this.senders[random(this.senders.length)]
     if (sender?.isIdle !== true) return
     for (let left = 1 + random(3); left > 0; left--) {

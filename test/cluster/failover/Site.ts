@@ -44,6 +44,7 @@ export class Site {
   private readonly failures: Array<number> = []
   /** True if the queue of the bridge has waited in the store of a dead node, while newer messages passed it. */
   private wasBridgeCut = false
+  private readonly notes: Array<string> = []
   private readonly events: Array<string> = []
 
   private constructor(seed: number, parts: SiteParts) {
@@ -161,14 +162,13 @@ export class Site {
     return node
   }
 
-  /** The sleepers fall asleep before the fault, and wake right after it. */
-  async fail(node: Service, signal: "SIGKILL" | "SIGSTOP"): Promise<void> {
+  /** The sleepers fall asleep before the fault, and wake right after it. `together` is a second fault. */
+  async fail(node: Service, signal: "SIGKILL" | "SIGSTOP", together = async () => {}): Promise<void> {
     this.fleet.sleep()
     await this.fleet.served()
     this.tell(`STEP ${node.name} gets ${signal}`)
     this.failures.push(performance.now())
-    if (signal === "SIGKILL") await node.stop(signal)
-    else node.signal(signal)
+    await Promise.all([signal === "SIGKILL" ? node.stop(signal) : node.signal(signal), together()])
     await this.fleet.wake()
   }
 
@@ -203,7 +203,14 @@ export class Site {
   get summary(): string {
     const acknowledged = this.fleet.sent.filter(({ isAcknowledged }) => isAcknowledged).length
     const excused = this.fleet.receivers(this.failures).filter(({ keepsOrder }) => !keepsOrder).length
-    return `${acknowledged} messages acknowledged, ${excused} receivers without a promise of order`
+    const counts = `${acknowledged} messages acknowledged, ${excused} receivers without a promise of order`
+    return [...this.notes, counts].join(", ")
+  }
+
+  /** Adds a measurement to the summary. */
+  note(text: string): void {
+    this.notes.push(text)
+    this.tell(`STEP ${text}`)
   }
 
   tell(event: string): void {
