@@ -161,7 +161,10 @@ export class Patroni {
       restapi: { ...restapi, ...at(httpPort) },
       etcd: { hosts: `127.0.0.1:${etcdPort}` },
       watchdog: { mode: "off" },
-      bootstrap: { dcs: { ...bootstrap.dcs, ...isSynchronous ? {} : lagging }, initdb: [...bootstrap.initdb, "no-sync"] },
+      bootstrap: {
+        dcs: { ...bootstrap.dcs, ...isSynchronous ? {} : lagging },
+        initdb: [...bootstrap.initdb, "no-sync"]
+      },
       postgresql: {
         ...postgresql,
         ...at(port),

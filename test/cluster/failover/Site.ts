@@ -11,8 +11,9 @@ import { freePort } from "../../support/freePort.ts"
 import { HaProxy } from "../../support/HaProxy.ts"
 import { Fleet } from "./Fleet.ts"
 import { Outside } from "./Outside.ts"
+import type { Sent } from "./Sender.ts"
 import { Service, type Setup } from "./Service.ts"
-import { type Verdict, verify } from "./verify.ts"
+import { type Lag, messageFinder, type Verdict, verify, withoutLag } from "./verify.ts"
 
 export interface Outcome extends Verdict {
   readonly withoutSession: ReadonlyArray<string>
@@ -35,6 +36,8 @@ const patienceMillis = 20_000
 export class Site {
   readonly nodes: ReadonlyArray<Service>
   readonly fleet: Fleet
+  /** Set if the database has lost commits. */
+  lag: Lag | undefined
   private readonly directory: string
   private readonly proxy: HaProxy
   private readonly outside: Outside
@@ -200,6 +203,12 @@ export class Site {
     return { ...verdict, withoutSession: this.fleet.withoutSession, crashes, replaced }
   }
 
+  /** The acknowledged messages that a receiver lacks, whether they are excused or not. */
+  get missing(): ReadonlyArray<Sent> {
+    const messageOf = messageFinder(this.fleet.sent)
+    return [...new Set(this.findings().lost.flatMap((finding) => messageOf(finding) ?? []))]
+  }
+
   get summary(): string {
     const acknowledged = this.fleet.sent.filter(({ isAcknowledged }) => isAcknowledged).length
     const excused = this.fleet.receivers(this.failures).filter(({ keepsOrder }) => !keepsOrder).length
@@ -235,8 +244,12 @@ export class Site {
     node.start(setup, this.nodes, this.tables)
   }
 
-  /** A sink may get a result twice. Each node writes a file of its own, so the files have no common order. */
   private verdict(): Verdict {
+    return this.lag === undefined ? this.findings() : withoutLag(this.findings(), this.fleet.sent, this.lag)
+  }
+
+  /** A sink may get a result twice. Each node writes a file of its own, so the files have no common order. */
+  private findings(): Verdict {
     const sink = { wants: () => true, qos: 1 } as const
     const files = this.outside.written(this.nodes.map(({ data }) => data))
     return verify(this.fleet.sent, this.fleet.early, [

@@ -47,6 +47,8 @@ export interface FailoverCase {
   /** The reason why the case cannot run on this machine. */
   readonly missing?: string | undefined
   readonly play: (run: Run) => Promise<void>
+  /** Further demands, when all messages have arrived. */
+  readonly afterwards?: (site: Site) => Promise<void>
   /** Replaces the demand that the checker finds nothing. Such a case runs only once. */
   readonly expect?: (outcome: Outcome) => void
 }
@@ -72,7 +74,10 @@ const expectNothing = (outcome: Outcome): void => {
   assert(found.length === 0, found.map(([kind, all]) => `${all.length} ${kind} (${all.slice(0, 3)})`).join("; "))
 }
 
-const runOnce = async ({ expect, hasAllKinds = false, name, play }: FailoverCase, seed: number): Promise<void> => {
+const runOnce = async (
+  { afterwards, expect, hasAllKinds = false, name, play }: FailoverCase,
+  seed: number
+): Promise<void> => {
   const began = performance.now()
   const site = await Site.make(seed, hasAllKinds)
   const cleanUps: Array<() => unknown> = []
@@ -83,6 +88,7 @@ const runOnce = async ({ expect, hasAllKinds = false, name, play }: FailoverCase
     outcome = await site.outcome(expect === undefined ? undefined : 0)
     const demand = expect ?? expectNothing
     demand(outcome)
+    await afterwards?.(site)
     if (TRACE) site.writeLog(log, outcome)
     process.stdout.write(
       `${name}, seed ${seed}: ${site.summary}, ${Math.round((performance.now() - began) / 1000)} s\n`

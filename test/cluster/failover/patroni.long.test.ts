@@ -92,3 +92,37 @@ failoverCase({
     assert.deepStrictEqual(site.fleet.refused, [])
   }
 })
+
+failoverCase({
+  name: "patroni-lagging",
+  title: "a lagging standby loses only the commits of its lag, and an alert names their time",
+  missing: missingPatroni,
+  play: async (run) => {
+    const { site, site: { fleet } } = run
+    const patroni = await begin(run, { isSynchronous: false })
+    // These messages wait for the sleepers, whose sessions then move during the lag.
+    await fleet.served()
+    const from = performance.now()
+    await patroni.stopReplication()
+    site.tell("STEP the standby gets no more commits")
+    await fleet.wake()
+    await fleet.served()
+    site.tell("STEP the primary is killed")
+    await patroni.killPrimary()
+    site.lag = { from, until: performance.now() }
+    await servedAfterPromotion(site, patroni)
+  },
+  afterwards: async (site) => {
+    const { missing, nodes } = site
+    assert.isNotEmpty(missing)
+    const alerts = await nodes[0]?.ctl("alerts", "list") ?? ""
+    const spans = [...alerts.matchAll(/acknowledged from (\S+) until (\S+) may be lost/g)]
+    assert.isNotEmpty(spans, alerts)
+    for (const { payload, wait } of missing) {
+      const [sentAt, acknowledgedAt] = [wait.from, wait.to].map((time) => performance.timeOrigin + time)
+      const isNamed = spans.some(([, from, until]) => Date.parse(from) <= acknowledgedAt && sentAt <= Date.parse(until))
+      assert(isNamed, `${payload} of ${new Date(sentAt).toISOString()} is lost, but the alerts say: ${alerts}`)
+    }
+    site.note(`${missing.length} messages of the lag lost`)
+  }
+})

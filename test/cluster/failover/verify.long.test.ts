@@ -1,6 +1,6 @@
 // Forged histories show that the checker excuses no more than the manual does.
 import { expect, it } from "vitest"
-import { verify } from "./verify.ts"
+import { verify, withoutLag } from "./verify.ts"
 
 const common = {
   stream: "p",
@@ -31,4 +31,11 @@ it.each([
   ["is slow after the move", 7_100, 9_000]
 ])("demands the order of a message that %s", (_, from, to) => {
   expect(verdictOf(from, to, ["p:2", "p:1"]).disordered).toEqual(["r: p:1 after 2"])
+})
+
+it("a lag excuses the loss of its own messages, and no repetition of later ones", () => {
+  const sent = [1, 2, 3].map((at) => ({ ...common, payload: `p:${at}`, wait: { from: 10 * at, to: 10 * at + 1 } }))
+  const all = sent.map(({ payload }) => `r: ${payload}`)
+  const verdict = withoutLag({ lost: all, doubled: all, disordered: [], stray: [] }, sent, { from: 15, until: 25 })
+  expect([verdict.lost, verdict.doubled]).toEqual([["r: p:1", "r: p:3"], ["r: p:3"]])
 })

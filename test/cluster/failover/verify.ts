@@ -60,3 +60,30 @@ export const verify = (
   const all = (kind: keyof Verdict) => verdicts.flatMap((verdict) => verdict[kind])
   return { lost: all("lost"), doubled: all("doubled"), disordered: all("disordered"), stray: all("stray") }
 }
+
+/** The database has lost the commits between these two times, on the monotonic clock. */
+export interface Lag {
+  readonly from: number
+  readonly until: number
+}
+
+/** Finds the message of a finding, which begins with "receiver: payload". */
+export const messageFinder = (sent: ReadonlyArray<Sent>): (finding: string) => Sent | undefined => {
+  const byPayload = new Map(sent.map((message) => [message.payload, message]))
+  return (finding) => byPayload.get(/: (\S+)/.exec(finding)?.[1] ?? "")
+}
+
+/**
+ * A lag loses the messages that were acknowledged in it. It also loses the receivers' acknowledgements, so older
+ * messages may come again. It excuses nothing for later ones.
+ */
+export const withoutLag = (verdict: Verdict, sent: ReadonlyArray<Sent>, { from, until }: Lag): Verdict => {
+  const messageOf = messageFinder(sent)
+  const isLater = (finding: string) => (messageOf(finding)?.wait.from ?? Infinity) > until
+  const isEarlier = (finding: string) => (messageOf(finding)?.wait.to ?? 0) < from
+  return {
+    ...verdict,
+    lost: verdict.lost.filter((finding) => isEarlier(finding) || isLater(finding)),
+    doubled: verdict.doubled.filter(isLater)
+  }
+}
