@@ -23,7 +23,7 @@ for n in 1 2 3; do
   nsenter -t "\${networks[n]}" -n sh -ec \\
     "ip link set lo up; ip address add 10.0.0.$n/24 dev eth0; ip link set eth0 up"
 done
-printf '127.0.0.1 localhost %s\\n10.0.0.10 broker.example.com db.example.com\\n' "$HOSTNAME" > /etc/hosts
+printf '127.0.0.1 localhost %s\\n10.0.0.10 broker.example.com db1.example.com db2.example.com\\n' "$HOSTNAME" > /etc/hosts
 on_machine() { machine=$1; cd "$home/$1"; }
 emqttd() { nsenter -t "\${networks[machine]}" -n emqttd "$@"; }
 `
