@@ -62,8 +62,8 @@ export class Patroni {
     return patroni
   }
 
-  url(schema: string): string {
-    return `postgres://broker:PASSWORD@${this.hosts}/mqtt?schema=${schema}`
+  get url(): string {
+    return `postgres://broker:PASSWORD@${this.hosts}/mqtt`
   }
 
   async switchOver(): Promise<void> {

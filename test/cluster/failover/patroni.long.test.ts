@@ -2,13 +2,13 @@
 // served. That time decides nothing, because it depends on the machine.
 import { assert } from "@effect/vitest"
 import { missingPatroni, Patroni } from "../../support/Patroni.ts"
-import { failoverCase, type Run, sharing } from "./failoverCase.ts"
+import { failoverCase, type Run } from "./failoverCase.ts"
 import type { Site } from "./Site.ts"
 
 const begin = async ({ atEnd, site }: Run, options?: Parameters<typeof Patroni.start>[0]): Promise<Patroni> => {
   const patroni = await Patroni.start(options)
   atEnd(() => patroni.stop())
-  await site.begin(sharing(patroni))
+  await site.begin({ storeUrl: () => patroni.url })
   site.fleet.sleep()
   await site.fleet.served()
   return patroni
