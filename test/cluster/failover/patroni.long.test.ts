@@ -4,6 +4,7 @@ import { assert } from "@effect/vitest"
 import { missingPatroni, Patroni } from "../../support/Patroni.ts"
 import { failoverCase, type Run } from "./failoverCase.ts"
 import type { Site } from "./Site.ts"
+import { isBridged } from "./verify.ts"
 
 const begin = async ({ atEnd, site }: Run, options?: Parameters<typeof Patroni.start>[0]): Promise<Patroni> => {
   const patroni = await Patroni.start(options)
@@ -100,6 +101,7 @@ failoverCase({
   play: async (run) => {
     const { site, site: { fleet } } = run
     const patroni = await begin(run, { isSynchronous: false })
+    const bridgedFrom = performance.now()
     // These messages wait for the sleepers, whose sessions then move during the lag.
     await fleet.served()
     const from = performance.now()
@@ -109,7 +111,7 @@ failoverCase({
     await fleet.served()
     site.tell("STEP the primary is killed")
     await patroni.killPrimary()
-    site.lag = { from, until: performance.now() }
+    site.lag = { from, bridgedFrom, until: performance.now() }
     await servedAfterPromotion(site, patroni)
   },
   afterwards: async (site) => {
@@ -118,8 +120,11 @@ failoverCase({
     const alerts = await nodes[0]?.ctl("alerts", "list") ?? ""
     const spans = [...alerts.matchAll(/acknowledged from (\S+) until (\S+) may be lost/g)]
     assert.isNotEmpty(spans, alerts)
-    for (const { payload, wait } of missing) {
-      const [sentAt, acknowledgedAt] = [wait.from, wait.to].map((time) => performance.timeOrigin + time)
+    for (const message of missing) {
+      const { payload, wait } = message
+      const sentAt = performance.timeOrigin + wait.from
+      // The clients do not see when the bridge has acknowledged a message.
+      const acknowledgedAt = isBridged(message) ? Infinity : performance.timeOrigin + wait.to
       const isNamed = spans.some(([, from, until]) => Date.parse(from) <= acknowledgedAt && sentAt <= Date.parse(until))
       assert(isNamed, `${payload} of ${new Date(sentAt).toISOString()} is lost, but the alerts say: ${alerts}`)
     }

@@ -36,6 +36,10 @@ it.each([
 it("a lag excuses the loss of its own messages, and no repetition of later ones", () => {
   const sent = [1, 2, 3].map((at) => ({ ...common, payload: `p:${at}`, wait: { from: 10 * at, to: 10 * at + 1 } }))
   const all = sent.map(({ payload }) => `r: ${payload}`)
-  const verdict = withoutLag({ lost: all, doubled: all, disordered: [], stray: [] }, sent, { from: 15, until: 25 })
+  const verdict = withoutLag({ lost: all, doubled: all, disordered: [], stray: [] }, sent, {
+    from: 15,
+    until: 25,
+    bridgedFrom: 0
+  })
   expect([verdict.lost, verdict.doubled]).toEqual([["r: p:1", "r: p:3"], ["r: p:3"]])
 })

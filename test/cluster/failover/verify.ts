@@ -65,7 +65,11 @@ export const verify = (
 export interface Lag {
   readonly from: number
   readonly until: number
+  /** The remote broker acknowledges a message before the cluster has it. Those before this time had crossed the bridge. */
+  readonly bridgedFrom: number
 }
+
+export const isBridged = ({ topic }: Sent): boolean => topic.startsWith("remote/")
 
 /** Finds the message of a finding, which begins with "receiver: payload". */
 export const messageFinder = (sent: ReadonlyArray<Sent>): (finding: string) => Sent | undefined => {
@@ -77,10 +81,13 @@ export const messageFinder = (sent: ReadonlyArray<Sent>): (finding: string) => S
  * A lag loses the messages that were acknowledged in it. It also loses the receivers' acknowledgements, so older
  * messages may come again. It excuses nothing for later ones.
  */
-export const withoutLag = (verdict: Verdict, sent: ReadonlyArray<Sent>, { from, until }: Lag): Verdict => {
+export const withoutLag = (verdict: Verdict, sent: ReadonlyArray<Sent>, lag: Lag): Verdict => {
   const messageOf = messageFinder(sent)
-  const isLater = (finding: string) => (messageOf(finding)?.wait.from ?? Infinity) > until
-  const isEarlier = (finding: string) => (messageOf(finding)?.wait.to ?? 0) < from
+  const isLater = (finding: string) => (messageOf(finding)?.wait.from ?? Infinity) > lag.until
+  const isEarlier = (finding: string) => {
+    const message = messageOf(finding)
+    return message === undefined || message.wait.to < (isBridged(message) ? lag.bridgedFrom : lag.from)
+  }
   return {
     ...verdict,
     lost: verdict.lost.filter((finding) => isEarlier(finding) || isLater(finding)),
