@@ -1,11 +1,12 @@
 // Keeps the members in the store, so that a restart forgets none, and asks each new peer for the absent ones. It also
 // keeps those that have left, because a node that was away at that time still has them in its store.
-import { Effect, Option, Schema } from "effect"
+import { Effect, Schema } from "effect"
 import { hasStore } from "../../config/uniformSettings.ts"
 import type { MemberRecord } from "../../cluster/membership/Membership.ts"
 import { requestKind } from "../../cluster/requests/RequestKind.ts"
 import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
 import type { Parts } from "../../manage/server/NodeParts.ts"
+import { jsonCodec } from "../../store/RecordKind.ts"
 import { type RecordSource, recordState } from "../../store/StoredState.ts"
 import { memberEntryKind } from "../../store/workers/storedMember.ts"
 
@@ -20,7 +21,7 @@ const StoredEntry = Schema.Struct({
   hasStore: Schema.Boolean
 })
 
-const decode = Schema.decodeUnknownOption(Schema.fromJsonString(StoredEntry))
+const codec = jsonCodec(StoredEntry)
 
 const absentMembers = requestKind<void, ReadonlyArray<MemberRecord>>("absent members", { limitMillis: Infinity })
 
@@ -34,7 +35,7 @@ export const rememberMembers = Effect.fnUntraced(function* (
   const { clock } = services.scheduler
   yield* recordState(store, {
     [memberEntryKind]: ({ key: name, value }) => {
-      const stored = Option.getOrUndefined(decode(Buffer.from(value).toString()))
+      const stored = codec.decode(name, value)
       if (stored === undefined) return false
       const ageSeconds = Math.max(0, Math.floor((clock.now() - clock.fromSystemTime(stored.since)) / 1000))
       membership.remember({ ...stored, name, ageSeconds })
