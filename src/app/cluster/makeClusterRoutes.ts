@@ -6,6 +6,7 @@ import { forwardLost, forwardSkipped, memberDataLost, outboxFull } from "../../c
 import { BacklogMerge } from "../../cluster/forward/BacklogMerge.ts"
 import { isAfter } from "../../cluster/forward/Entry.ts"
 import { outboxKind, positionKind } from "../../cluster/forward/outboxRecords.ts"
+import { outboxPageKind } from "../../cluster/forward/Overflow.ts"
 import type { ForwardDrop } from "../../cluster/forward/PeerStream.ts"
 import { filledKind, gapKind } from "../../cluster/forward/SessionGaps.ts"
 import { requestKind } from "../../cluster/requests/RequestKind.ts"
@@ -19,7 +20,16 @@ import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
 import type { AlertKind } from "../../metrics/AlertKind.ts"
 import { dropReasons } from "../../metrics/dropReasons.ts"
 import { lostByFailure, qos0Dropped, raisedBeside } from "../../metrics/generalAlerts.ts"
-import { loader, type RecordSource, recordState, type StoredState } from "../../store/StoredState.ts"
+import { eachRecord } from "../../store/eachRecord.ts"
+import type { Engine } from "../../store/Engine.ts"
+import {
+  damageIn,
+  loader,
+  type RecordLoaders,
+  type RecordSource,
+  recordState,
+  type StoredState
+} from "../../store/StoredState.ts"
 import { memberKind, peerStoreKind } from "../../store/workers/storedMember.ts"
 import type { Core } from "../start/startCore.ts"
 
@@ -279,23 +289,37 @@ export const expectMembersOfPeers = (
 export const outboxState = (store: RecordSource, { membership, routes }: PreparedNode): StoredState => {
   const { forwarder } = routes
   const byKey = (take: (key: string) => void) => loader((key) => key, take)
+  const loaders: RecordLoaders = {
+    [positionKind]: ({ key, value }) => forwarder.restorePosition(key, value),
+    [peerStoreKind]: ({ key, value }) => routes.parts.replaced.restore(key, value),
+    [gapKind]: ({ key, value }) => routes.parts.gaps.restore(key, value),
+    [filledKind]: byKey((key) => routes.parts.filler.restore(key)),
+    [listedKind]: byKey((key) => routes.parts.holders.restore(key)),
+    [peerKind]: byKey((key) => routes.members.expect(key)),
+    [groupKind]: byKey((key) => routes.members.expectGroup(key)),
+    [memberKind]: ({ key, value }) => {
+      routes.members.expectMember(key)
+      membership.machines.setHost(key, Buffer.from(value.subarray(1)).toString())
+      return true
+    },
+    [outboxPageKind]: (row) => forwarder.restorePage(row)
+  }
+  const { engine, losses } = store
+  const withoutPages: Pick<Engine, "readRecords"> | undefined = engine &&
+    { readRecords: (kind, after, limit) => engine.readRecords(kind, forwarder.skipPages(after), limit) }
+  const state = recordState(store, loaders)
   return {
-    ...recordState(store, {
-      [positionKind]: ({ key, value }) => forwarder.restorePosition(key, value),
-      [peerStoreKind]: ({ key, value }) => routes.parts.replaced.restore(key, value),
-      [gapKind]: ({ key, value }) => routes.parts.gaps.restore(key, value),
-      [filledKind]: byKey((key) => routes.parts.filler.restore(key)),
-      [listedKind]: byKey((key) => routes.parts.holders.restore(key)),
-      [peerKind]: byKey((key) => routes.members.expect(key)),
-      [groupKind]: byKey((key) => routes.members.expectGroup(key)),
-      [memberKind]: ({ key, value }) => {
-        routes.members.expectMember(key)
-        membership.machines.setHost(key, Buffer.from(value.subarray(1)).toString())
-        return true
-      },
-      // The records above name the subscriptions that share an outbox.
-      [outboxKind]: (row) => forwarder.restoreOutbox([row]) === 0
-    }),
+    ...state,
+    // The messages come last, because the other records name the subscriptions that share an outbox.
+    restore: Effect.andThen(
+      state.restore,
+      eachRecord(
+        withoutPages,
+        outboxKind,
+        (row) => forwarder.restoreOutbox([row]) === 0 || losses.reportUndecodable(row)
+      )
+    ),
+    damage: damageIn("record", [outboxKind, ...Object.keys(loaders)]),
     size: Effect.sync(() => forwarder.pendingBytes)
   }
 }

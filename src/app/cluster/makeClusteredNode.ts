@@ -86,7 +86,9 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
   else for (const name of membership.machines.workers) routes.members.expect(name)
   serveWorkers(node)
   const routeBarrier = startRouteBarrier(node, services)
-  if (store.engine !== undefined) routes.forwarder.disk.set(yield* outboxDisk(store.engine, node, services))
+  if (store.engine !== undefined) {
+    routes.forwarder.disk.set(yield* outboxDisk(store.engine, store.losses, node, services))
+  }
   const outboxes = outboxState(store, prepared)
   yield* outboxes.restore
   if ((yield* RecoveryDetails) === undefined) yield* rememberMembers(prepared, services, store)

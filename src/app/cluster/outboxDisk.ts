@@ -8,6 +8,7 @@ import type { StoredPage } from "../../cluster/forward/Overflow.ts"
 import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
 import { storeTrouble } from "../../store/alerts.ts"
 import type { Engine, RecordRow } from "../../store/Engine.ts"
+import type { Losses } from "../../store/Losses.ts"
 import { awaitBatch } from "../../store/whenCommitted.ts"
 
 /** The broker does not know the space of a database server. */
@@ -15,6 +16,7 @@ const maxBytes = 64 * 1024 ** 3
 
 export const outboxDisk = Effect.fnUntraced(function* (
   engine: Engine,
+  losses: Losses,
   { cluster }: Pick<PreparedNode, "cluster">,
   { budget, journal, log, settings }: Pick<SessionServices, "budget" | "journal" | "log" | "settings">
 ): Effect.fn.Return<OutboxDisk, never, Scope.Scope> {
@@ -25,7 +27,7 @@ export const outboxDisk = Effect.fnUntraced(function* (
     const end = outboxKey(peer, last)
     // Damaged rows are missing in a response.
     for (let after = outboxKey(peer, { ...first, sequence: first.sequence - 1 }); after < end;) {
-      const page = yield* engine.readRecords(outboxKind, after, Math.max(1, rows - found.length))
+      const page = yield* engine.readRecords(outboxKind, after, rows > found.length ? rows - found.length : rows)
       const own = page.filter(({ key }) => key.startsWith(`${peer} `) && key <= end)
       found.push(...own)
       after = own.length < page.length ? end : own.at(-1)?.key ?? end
@@ -35,6 +37,7 @@ export const outboxDisk = Effect.fnUntraced(function* (
   return {
     // A share is unknown while the disk has been full since the start.
     shareBytes: () => Math.min(budget.shareBytes, budget.limitBytes, maxBytes),
+    onUndecodable: (row) => void losses.reportUndecodable(row),
     read: (peer, page, done) =>
       void fork(
         rowsOf(peer, page).pipe(

@@ -25,7 +25,7 @@ import { type Entry, isAfter, isForGroups, nowhere, type PeerMessage, type Posit
 import { FirstPosition, type StoreId } from "./FirstPosition.ts"
 import { messagesOf, Progress, readMessages, readOffer, readPosition, writePosition } from "./forwardFrames.ts"
 import { type OutboxOwner, severalSubscriptions } from "./Outbox.ts"
-import { type NodeNames, outboxEntry, parseOutboxKey, positionKind, positionOf } from "./outboxRecords.ts"
+import { type NodeNames, outboxEntry, outboxKey, parseOutboxKey, positionKind, positionOf } from "./outboxRecords.ts"
 import type { StoredPage } from "./Overflow.ts"
 import { PacedAcks } from "./PacedAcks.ts"
 import { type OnDropped, PeerStream, type StreamCounts, type StreamLimits } from "./PeerStream.ts"
@@ -108,6 +108,7 @@ export interface OutboxDisk {
   readonly shareBytes: () => number
   /** Calls `done` in a turn of the cluster. A read that fails is repeated. */
   readonly read: (peer: string, page: StoredPage, done: (rows: ReadonlyArray<RecordRow>) => void) => void
+  readonly onUndecodable: (row: RecordRow) => void
 }
 
 /** The largest number of positions that are kept for peers that are gone. Membership limits the number of streams. */
@@ -231,13 +232,14 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     return Math.max(shareBytes - sumOf(others, ({ byteSize }) => byteSize), shareBytes / (others.length + 1))
   }
 
-  /** The start has reported the rows that are damaged. */
   private readPage(peer: string, page: StoredPage, done: (entries: Array<Entry>) => void): void {
     const { names, topics } = this.options
     this.disk.value?.read(peer, page, (rows) => {
-      done(rows.flatMap(({ key, value }) => {
-        const parsed = parseOutboxKey(key)
-        return (parsed?.peer === peer ? outboxEntry(parsed.position, value, topics, 0, names) : undefined) ?? []
+      done(rows.flatMap((row) => {
+        const parsed = parseOutboxKey(row.key)
+        const entry = parsed && outboxEntry(parsed.position, row.value, topics, 0, names)
+        if (entry === undefined) this.disk.value?.onUndecodable(row)
+        return entry ?? []
       }))
       this.wake()
     })
@@ -405,6 +407,18 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
       else this.stream(parsed.peer).restore(entry)
     }
     return damaged
+  }
+
+  /** Takes the rows of kind "cluster_outbox_page" before those of the outboxes. Returns false if one is damaged. */
+  restorePage({ key, value }: RecordRow): boolean {
+    const parsed = parseOutboxKey(key)
+    return parsed !== undefined && this.stream(parsed.peer).restorePage(parsed.position, value)
+  }
+
+  /** Returns the key after which the start goes on reading the outboxes. */
+  skipPages(key: string): string {
+    const parsed = parseOutboxKey(key)
+    return parsed === undefined ? key : outboxKey(parsed.peer, this.stream(parsed.peer).skipPages(parsed.position))
   }
 
   /** Returns false if the record is damaged. */

@@ -1,9 +1,28 @@
 // The later part of a long outbox, which is only on disk. Its entries are ordinary records of the outbox. Memory has an
-// index of their pages, and the entries of a few pages. Plain code, owned by a PeerStream.
+// index of their pages, and the entries of a few pages. Each full page also has a record, so that a start need not read
+// its entries. Plain code, owned by a PeerStream.
 // Invariant: each entry here comes after all entries that the stream has in memory.
+import { Buffer } from "node:buffer"
 import { getOrInsert } from "../../base/std/collections.ts"
+import { tryOr } from "../../base/std/errors.ts"
 import { firstWhere } from "../../base/std/SortedMap.ts"
+import type { Journal } from "../../store/Journal.ts"
+import * as Layout from "../Layout.ts"
 import { type Entry, isAfter, type Position } from "./Entry.ts"
+import { positionField } from "./forwardFrames.ts"
+import { outboxKey } from "./outboxRecords.ts"
+
+/** The key of a page is that of its last entry. */
+export const outboxPageKind = "cluster_outbox_page"
+
+const PageRecord = Layout.struct({
+  first: positionField,
+  receivedAt: Layout.float64,
+  rows: Layout.uint32,
+  messages: Layout.uint32,
+  bytes: Layout.uint64,
+  share: Layout.text
+})
 
 /** Enough of an entry to tell its place and age. */
 export type Oldest = Position & Pick<Entry, "at" | "receivedAt">
@@ -34,6 +53,8 @@ export interface OverflowOwner {
   subscriptionsOf(peer: string, entry: Entry): string
 }
 
+/** In characters. A longer name of subscriptions only counts as another share after a restart. */
+const maxShareLength = 2_000
 const pageRows = 1_000
 const pageBytes = 1024 * 1024
 /** The entries of the first pages stay in memory. So a peer can catch up although new messages keep coming. */
@@ -52,9 +73,11 @@ export class Overflow {
   private isReading = false
   private largest: string | undefined
   private readonly peer: string
+  private readonly journal: Journal
   private readonly owner: OverflowOwner
 
-  constructor(peer: string, owner: OverflowOwner) {
+  constructor(peer: string, journal: Journal, owner: OverflowOwner) {
+    this.journal = journal
     this.peer = peer
     this.owner = owner
   }
@@ -104,6 +127,44 @@ export class Overflow {
     if (page.rows < pageRows && page.bytes < pageBytes) return
     this.open = this.largest = undefined
     if (this.pages.length > warmPages) page.entries = undefined
+    const record = PageRecord.write({
+      ...page,
+      receivedAt: page.first.receivedAt,
+      share: page.share.slice(0, maxShareLength)
+    })
+    this.journal.putRecordLazily(outboxPageKind, outboxKey(this.peer, page.last), record)
+  }
+
+  /** Takes the records of the pages in their order, before any entry. Returns false if the record is damaged. */
+  restore(last: Position, value: Uint8Array): boolean {
+    const record = tryOr(() => PageRecord.read(Buffer.from(value)), undefined)
+    if (record === undefined) return false
+    const { bytes, messages, receivedAt, rows, share } = record
+    // So the page also has the entries of an earlier one whose record is lost.
+    const before = this.pages.at(-1)?.last
+    const { epoch, sequence } = before === undefined ? record.first : { ...before, sequence: before.sequence + 1 }
+    const first = { at: 0, epoch, receivedAt, sequence }
+    this.pages.push({
+      first,
+      last,
+      rows,
+      messages,
+      bytes,
+      share,
+      batch: 0,
+      votes: 0,
+      isVoid: false,
+      entries: undefined
+    })
+    this.messages += messages
+    this.bytes += bytes
+    return true
+  }
+
+  /** True if the position lies within the pages. */
+  covers(position: Position): boolean {
+    const { last, oldest } = this
+    return oldest !== undefined && last !== undefined && !isAfter(oldest, position) && !isAfter(position, last)
   }
 
   private begin(first: Oldest): Page {
@@ -120,6 +181,7 @@ export class Overflow {
     this.pages.shift()
     this.largest = page.entries = undefined
     if (page === this.open) this.open = undefined
+    else this.journal.deleteRecordLazily(outboxPageKind, outboxKey(this.peer, page.last))
     if (!page.isVoid) {
       this.messages -= page.messages
       this.bytes -= page.bytes

@@ -180,7 +180,7 @@ export class PeerStream {
     this.bestEffort = new BestEffortRuns(counts, (count) => owner.onDropped(peer, "qos0", count))
     this.overtaking = new Overtaking(epoch, journal)
     this.outbox = new Outbox(peer, limits, owner, journal.enabled)
-    this.overflow = new Overflow(peer, owner)
+    this.overflow = new Overflow(peer, journal, owner)
   }
 
   /** How many messages are kept for the peer. */
@@ -286,11 +286,27 @@ export class PeerStream {
 
   /** Takes an entry from the disk at the start, in order. */
   restore(entry: Entry): void {
-    if (this.overflow.isEmpty && !this.outbox.fillsMemory) this.add(entry)
-    else this.overflow.append(entry)
+    const { outbox, overflow, overflow: { oldest } } = this
+    if (oldest === undefined ? !outbox.fillsMemory : isAfter(oldest, entry)) this.add(entry)
+    else if (!overflow.covers(entry)) overflow.append(entry)
     this.kept = this.secured = this.entries.length
-    // New entries come after this one, even if the clock was set back.
-    if (entry.epoch >= this.epoch) this.epoch = entry.epoch + 1
+    this.comeAfter(entry)
+  }
+
+  /** Takes the record of a page of the overflow, before the entries. Returns false if it is damaged. */
+  restorePage(last: Position, value: Uint8Array): boolean {
+    this.comeAfter(last)
+    return this.overflow.restore(last, value)
+  }
+
+  /** The start can go on reading after the returned position. */
+  skipPages(position: Position): Position {
+    return this.overflow.covers(position) ? this.overflow.last ?? position : position
+  }
+
+  /** New entries come after the stored ones, even if the clock was set back. */
+  private comeAfter({ epoch }: Position): void {
+    if (epoch >= this.epoch) this.epoch = epoch + 1
   }
 
   private add(entry: Entry): void {

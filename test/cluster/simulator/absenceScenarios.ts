@@ -1,7 +1,9 @@
 // Scripted runs in which a member is away while the others restart, join, or keep its messages. scenarios.ts plays them.
+import { Effect } from "effect"
 import assert from "node:assert/strict"
 import { nowhere } from "../../../src/cluster/forward/Entry.ts"
 import { outboxKind } from "../../../src/cluster/forward/outboxRecords.ts"
+import { outboxPageKind } from "../../../src/cluster/forward/Overflow.ts"
 import { clusterStatus } from "../../../src/manage/cluster/handlers.ts"
 import type { Client } from "./Client.ts"
 import { Machine } from "./Machine.ts"
@@ -52,7 +54,7 @@ const alertsOn = ({ broker }: Machine) =>
 
 const numbered = (count: number, from = 0) => Array.from({ length: count }, (_, at) => `${from + at}`)
 const outboxOn = ({ broker }: Machine, { name }: Machine) => broker.clusteredNode.routes.forwarder.stream(name)
-const storedOn = ({ disk }: Machine) => disk.content.engine.records.get(outboxKind)?.size ?? 0
+const storedOn = ({ disk }: Machine, kind = outboxKind) => disk.content.engine.records.get(kind)?.size ?? 0
 
 /** c is dead, with a subscriber of "data". a keeps 200 messages for it, and a tenth of them in memory. */
 const withLongOutbox = async (stage: Stage): Promise<Client> => {
@@ -251,8 +253,27 @@ export const absenceScenarios: Record<string, (stage: Stage) => Promise<void>> =
     world.after(4_000, () => client.connect(c.name))
     await publish(stage, a, "data", numbered(600, 200))
     assert.deepEqual([receivedBy(client), storedOn(a)], [numbered(800), 0])
+    assert.equal(storedOn(a, outboxPageKind), 0)
     // The last messages have not gone through the disk.
     assert.ok(a.broker.counters.forward_stored_total < 400)
+  },
+
+  "long outbox: a start reads only its ends, and a lost record of a page loses no message": async (stage) => {
+    const { a, c, world } = stage
+    const client = await withLongOutbox(stage)
+    const { engine } = a.disk.content
+    const pages = engine.records.get(outboxPageKind)
+    pages.delete([...pages.keys()][10])
+    const readRecords = engine.readRecords.bind(engine)
+    let read = 0
+    engine.readRecords = (kind, ...more) =>
+      Effect.tap(readRecords(kind, ...more), (rows) => Effect.sync(() => read += kind === outboxKind ? rows.length : 0))
+    await stage.restart(a)
+    assert.ok(read > 20 && read < 100, `${read} rows`)
+    await start(stage, c)
+    await world.advance(2_000)
+    await stage.visit(client, c, 3_000)
+    assert.deepEqual([receivedBy(client), storedOn(a)], [numbered(200), 0])
   },
 
   "long outbox: crashes of both nodes during its delivery lose and repeat nothing": async (stage) => {

@@ -86,6 +86,7 @@ export const recordPolicies: Readonly<Record<string, ReadonlyArray<string>>> = {
     "cluster_peer",
     "cluster_member",
     "cluster_member_entry",
+    "cluster_outbox_page",
     "cluster_position"
   ]
 }
