@@ -245,10 +245,11 @@ describe("Incoming", () => {
 
   it("while the store fails, MQTT 5 clients are told, and clients of older versions have to go", () => {
     for (const version of [4, 5] as const) {
-      const { awaitingPubrel, incoming, journal, send, taken } = setUp({ version })
-      send("a", 1, 2, true)
+      const { awaitingPubrel, incoming, journal, on, send, taken } = setUp({ version })
+      on.deliver = () => journal.record()
+      send("a", 1, 2)
       // The duplicate gets the same ack as the first PUBLISH.
-      send("a", 1, 2, true)
+      send("a", 1, 2)
       journal.failing = {}
       journal.wakeAll()
       assert.strictEqual(incoming.release(), version === 5)
@@ -259,6 +260,14 @@ describe("Incoming", () => {
       assert.deepStrictEqual(taken(), version === 5 ? ["PUBACK 2 97"] : [])
       assert.strictEqual(incoming.release(), version === 5)
     }
+  })
+
+  it("a retained message cannot be withdrawn when the store fails, so its client has to go without a refusal", () => {
+    const { incoming, journal, send, taken } = setUp()
+    send("a", 1, 1, true)
+    journal.failing = {}
+    journal.wakeAll()
+    assert.deepStrictEqual([incoming.release(), taken()], [false, []])
   })
 
   it("is not read while the store has no room, also where no ack waits", () => {
