@@ -20,6 +20,8 @@ import type { StagedMessages } from "./MovedMessages.ts"
 const waitMillis = 60_000
 /** The inbox holds new messages only while a donor of at most this cost merges, in bytes. */
 const shortDonorBytes = 2 * 1024 * 1024
+/** A crash lets the held messages overtake that donor. So this many short donors may follow, until one stays empty. */
+const maxShortDonors = 4
 /** A donor outlives its session by this time, in ms. */
 const graceMillis = 3_600_000
 
@@ -53,6 +55,7 @@ export class Staging implements StagedMessages, Timed {
   private merging: Session | null = null
   /** The cost of the last target. Only a shrinking series of targets comes to an end. */
   private lastCost = Infinity
+  private shortDonors = 0
   private readonly timer: Timer<Timed>
   private deadline: number
 
@@ -136,7 +139,8 @@ export class Staging implements StagedMessages, Timed {
     if (donor === this.target) {
       const cost = costOfQueue(donor)
       this.target = null
-      if (cost > shortDonorBytes && cost < this.lastCost) this.open()
+      const isEmpty = donor.pending + donor.inbox.messageCount === 0
+      if (cost > shortDonorBytes ? cost < this.lastCost : !isEmpty && this.shortDonors++ < maxShortDonors) this.open()
       else session.move.messages.holdInbox()
       this.lastCost = cost
     }
