@@ -13,7 +13,7 @@ import { requestKind } from "../../cluster/requests/RequestKind.ts"
 import { listedKind } from "../../cluster/routes/AbsentSubscribers.ts"
 import { ClusterRoutes } from "../../cluster/routes/ClusterRoutes.ts"
 import { groupKind, peerKind } from "../../cluster/routes/KnownMembers.ts"
-import { LateSubscribers } from "../../cluster/routes/LateSubscribers.ts"
+import { acknowledgedKind, LateSubscribers } from "../../cluster/routes/LateSubscribers.ts"
 import type { ClusterRoutesOptions, SessionKnowledge } from "../../cluster/routes/makeRouteParts.ts"
 import { slowdownOf } from "../../config/crowding.ts"
 import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
@@ -226,16 +226,18 @@ const missedText = "Another node has acknowledged messages before it knew the su
   "it could reach no node that knew them. The persistent sessions or shared groups of this member may lack those messages."
 
 /** Call this when the store is restored. */
-export const watchLateSubscribers = (
+export const watchLateSubscribers = Effect.fnUntraced(function* (
   { cluster, routes }: PreparedNode,
-  { counters, log }: Pick<SessionServices, "counters" | "log">
-): LateSubscribers => {
+  { counters, journal, log }: Pick<SessionServices, "counters" | "journal" | "log">,
+  { engine }: RecordSource
+) {
   const { replaced } = routes.parts
   const late = new LateSubscribers({
     routes: routes.routes,
     hasMessages: () => counters.messages_received_qos1_total + counters.messages_received_qos2_total > 0,
     remembered: routes.others(),
-    hasRunBefore: (replaced.ownStore?.former ?? 0) > 0,
+    journal,
+    hadMessagesBefore: engine !== undefined && (yield* engine.readRecords(acknowledgedKind, "", 1)).length > 0,
     isSenior: (peer) => (replaced.sinceOf(peer) ?? Infinity) < (replaced.ownStore?.since ?? 0),
     onMissed: (node) => {
       log.alerts.report(memberDataLost, node, missedText)
@@ -248,7 +250,7 @@ export const watchLateSubscribers = (
   })
   cluster.add(late)
   return late
-}
+})
 
 /** The response names the members that have durable subscriptions, each with the keys of its shared groups. */
 const durableMembers = requestKind<void, ReadonlyArray<readonly [string, ReadonlyArray<string>]>>("durable members", {

@@ -92,7 +92,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
   const outboxes = outboxState(store, prepared)
   yield* outboxes.restore
   if ((yield* RecoveryDetails) === undefined) yield* rememberMembers(prepared, services, store)
-  const late = watchLateSubscribers(prepared, services)
+  const late = yield* watchLateSubscribers(prepared, services, store)
   // On a new link, this question follows the one for the absent members.
   if (lease === undefined) expectMembersOfPeers(prepared, late)
   if (routes.members.expectsPeers) prepared.merge.begin(services.publish.hooks)

@@ -1,16 +1,21 @@
 // Notices that this node has acknowledged messages before it knew of a member's durable subscriptions. That happens only
 // if no store and no peer within reach knew them, so nothing could be kept. A part of the cluster.
+import type { Journal } from "../../store/Journal.ts"
 import type { BusPart, Peer } from "../Bus.ts"
 import type { RouteExchange } from "./RouteExchange.ts"
 
+/** A store has one record of this kind once its node has acknowledged a message as a member. */
+export const acknowledgedKind = "cluster_acknowledged"
+
 export interface LateSubscribersOptions {
   readonly routes: RouteExchange
+  readonly journal: Pick<Journal, "putRecordLazily">
   /** True if a client has published a message with QoS 1 or 2 since this node's start. */
   readonly hasMessages: () => boolean
   /** The members that the store of this node has named at its start. */
   readonly remembered: ReadonlySet<string>
-  /** True if this node has run before with the same store. */
-  readonly hasRunBefore: boolean
+  /** True if the store has had the record of `acknowledgedKind` at the start. */
+  readonly hadMessagesBefore: boolean
   /** True if the store of this peer was in a cluster before the store of this node. Otherwise the peer is the new one. */
   readonly isSenior: (peer: string) => boolean
   readonly onMissed: (member: string) => void
@@ -27,9 +32,11 @@ export class LateSubscribers implements BusPart {
   private readonly options: LateSubscribersOptions
   /** The peers whose first routes are on their way. */
   private readonly awaited = new Map<string, Expected>()
+  private isRecorded: boolean
 
   constructor(options: LateSubscribersOptions) {
     this.options = options
+    this.isRecorded = options.hadMessagesBefore
   }
 
   /** A peer names a member with durable subscriptions. Call this before this node expects that member. */
@@ -48,7 +55,11 @@ export class LateSubscribers implements BusPart {
   }
 
   tick(): void {
-    const { routes, routes: { table } } = this.options
+    const { hasMessages, journal, routes, routes: { table } } = this.options
+    if (!this.isRecorded && hasMessages()) {
+      this.isRecorded = true
+      journal.putRecordLazily(acknowledgedKind, "messages", new Uint8Array(1))
+    }
     for (const [name, { groups, hadMessages, isDurable }] of this.awaited) {
       if (!routes.knows(name)) continue
       this.awaited.delete(name)
@@ -61,11 +72,11 @@ export class LateSubscribers implements BusPart {
   }
 
   private expectedOf(name: string): Expected {
-    const { hasMessages, hasRunBefore, remembered, routes } = this.options
+    const { hadMessagesBefore, hasMessages, remembered, routes } = this.options
     return {
       isDurable: routes.hasDurable(name),
       groups: new Set(routes.table.groupsOf(routes.numberOf(name))),
-      hadMessages: hasMessages() || (hasRunBefore && !remembered.has(name))
+      hadMessages: hasMessages() || (hadMessagesBefore && !remembered.has(name))
     }
   }
 

@@ -227,6 +227,20 @@ export const absenceScenarios: Record<string, (stage: Stage) => Promise<void>> =
     assert.deepEqual(history.givenUp.map(({ member, node }) => `${node} ${member}`).sort(), ["d a", "d c"])
   },
 
+  "absence: after a restart it still names them, and a new node without messages names nobody": async (stage) => {
+    const { a, b, c, history, world } = stage
+    await sleeper(stage, a, "sub0", "data")
+    await stop(stage, a, b, c)
+    const [d, e] = [new Machine("d", a.site), new Machine("e", a.site)]
+    await start(stage, d, e)
+    await publish(stage, d, "data", ["1"])
+    await stop(stage, d, e)
+    await start(stage, d, e)
+    await start(stage, a, b, c)
+    await world.advance(15_000)
+    assert.deepEqual(history.givenUp.map(({ member, node }) => `${node} ${member}`), ["d a"])
+  },
+
   "absence: a member does not bring back a retained message that was deleted longer than forget_after ago": async (
     stage
   ) => {
