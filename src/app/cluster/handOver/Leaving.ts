@@ -17,7 +17,7 @@ import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import type { HandOver, HandOvers } from "../../../store/StoredState.ts"
 import { commitLastBatches } from "../../Shutdown.ts"
 import { auditHandOver } from "./auditHandOver.ts"
-import { strandedReplicas, untilReplaced } from "./heldReplicas.ts"
+import { strandedReplicas, untilReleased, untilReplaced } from "./heldReplicas.ts"
 
 /** A move can bring new state, such as a will. So the kinds get further rounds. */
 const maxRounds = 10
@@ -129,6 +129,7 @@ export class Leaving {
     // A node that has just started has no links yet, and may have sessions that have ended elsewhere.
     const resynced = until(() => !reconciler.isResyncing)
     yield* Effect.timeoutOption(resynced, settings.cluster.takeoverTimeoutMillis)
+    yield* untilReleased(this.node)
     this.leftovers = this.plan(options).filter(({ reason }) => reason !== undefined)
     if (this.leftovers.length === 0 || options.force === true || options.mayLeave !== undefined) {
       cluster.post(() => introductions.change({ isLeaving: true }))

@@ -6,12 +6,21 @@ import type { HeldState, RestoredNode } from "../../../manage/cluster/ClusteredN
 /** An owner begins its snapshot within this time, in ms. */
 const beginMillis = 3_000
 
-/** The replica of an absent member may be the only copy of its store. */
-export const strandedReplicas = ({ membership: { self }, storeReplicas }: RestoredNode): ReadonlyArray<HeldState> => {
-  const newest = Map.groupBy(storeReplicas?.replicas ?? [], ({ owner }) => owner)
-  const owners = [...newest].flatMap(([owner, [first]]) =>
+const absentOwners = ({ membership: { self }, storeReplicas }: RestoredNode): ReadonlyArray<string> =>
+  [...Map.groupBy(storeReplicas?.replicas ?? [], ({ owner }) => owner)].flatMap(([owner, [first]]) =>
     first?.holder === self && !storeReplicas?.reports.has(owner) ? owner : []
   )
+
+/** A member that has just left has released its replica, which may not be deleted yet. */
+export const untilReleased = (node: RestoredNode) =>
+  untilNone(
+    () => absentOwners(node).filter((owner) => node.membership.table.get(owner)?.status === "left").length,
+    beginMillis
+  )
+
+/** The replica of an absent member may be the only copy of its store. */
+export const strandedReplicas = (node: RestoredNode): ReadonlyArray<HeldState> => {
+  const owners = absentOwners(node)
   const reason = `it has the replica of ${someOf(owners)}, which is absent. Start or remove that member first`
   return owners.length === 0 ? [] : [{ kind: "replicas", count: owners.length, reason }]
 }
