@@ -25,6 +25,12 @@ export const withoutWait = (settings: Settings): Settings => ({
   cluster: { ...settings.cluster, waitAfterCrash: false }
 })
 
+/** A node can then leave while another one is absent, whose replica it would otherwise hold. */
+export const withoutReplicas = (settings: Settings): Settings => ({
+  ...settings,
+  cluster: { ...settings.cluster, replicatesStore: false }
+})
+
 export class ClusteredBroker {
   readonly name: string
   readonly broker: Broker

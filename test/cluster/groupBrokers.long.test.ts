@@ -3,15 +3,15 @@ import { Effect } from "effect"
 import { afterEach, describe, expect, it, vi } from "vitest"
 import type { SharedStrategy } from "../../src/config/Settings.ts"
 import { jobs, peek, publishJobs, range, take } from "../support/groupMembers.ts"
-import { BrokerCluster, type ClusteredBroker, until } from "./BrokerCluster.ts"
+import { BrokerCluster, type ClusteredBroker, until, withoutReplicas } from "./BrokerCluster.ts"
 import { killAndWait } from "./deadMembers.ts"
 
 let cluster: BrokerCluster
 afterEach(() => cluster.stop())
 
-const start = (strategy: SharedStrategy = "round_robin") => {
+const start = (strategy: SharedStrategy = "round_robin", change = (all) => all) => {
   cluster = new BrokerCluster((all) => ({
-    ...all,
+    ...change(all),
     shared: { groups: [], strategy },
     queue: { ...all.queue, capacity: 400 }
   }))
@@ -163,7 +163,7 @@ describe("the queue of a shared group in a cluster", () => {
   })
 
   it("keeps a node from leaving while no member can be reached", async () => {
-    const [a, b] = await start()
+    const [a, b] = await start("round_robin", withoutReplicas)
     await away(b, "one")
     await killAndWait(cluster, "b")
     await publish(a, range(1, 5))

@@ -186,7 +186,8 @@ it("keeps the peers and a changed secret without the inviter, and starts alone a
   assert.equal(await second.join(line), "")
   await second.linked(third)
 
-  assert.equal((await second.ctl("cluster", "leave")).code, 0)
+  // It may hold the replica of the inviter.
+  assert.equal((await second.ctl("cluster", "leave", "--force")).code, 0)
   await eventually("the peer is dropped", () => !JSON.stringify(readMembership(third.data)).includes(second.listen))
   await second.start()
   assert.notInclude(second.log, "cluster: listening")

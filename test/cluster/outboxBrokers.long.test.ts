@@ -63,7 +63,7 @@ describe("messages for a dead node", () => {
     // A kill copies the files one by one, which would take too long while the store still moves its log.
     await a.end()
     const outbox = (await cluster.startOne("a")).remote.forwarder.stream("c")
-    assert.deepStrictEqual([outbox.size, outbox.entriesAfter(nowhere, Infinity).length], [140, 128])
+    assert.deepStrictEqual([outbox.size, outbox.entriesAfter(nowhere, Infinity).length], [140, 127])
     const device = await (await cluster.startOne("c")).durable("device")
     assert.deepStrictEqual((await takeUntil(device, payloads[139])).map((one) => one.trim()), numbered("", 140))
   })

@@ -8,7 +8,7 @@ import { awaitBatch } from "../../../src/store/whenCommitted.ts"
 import { blockKind } from "../../../src/broker/stream/log/records.ts"
 import { Position } from "../../../src/broker/stream/reading/Position.ts"
 import { forever } from "../../../src/broker/stream/streamFilter.ts"
-import { BrokerCluster, type ClusteredBroker, until } from "../../cluster/BrokerCluster.ts"
+import { BrokerCluster, type ClusteredBroker, until, withoutReplicas } from "../../cluster/BrokerCluster.ts"
 import { payloads, publishInside, readAll, withStream } from "./reading.ts"
 
 const mebibyte = 1024 * 1024
@@ -169,7 +169,7 @@ it("messages get the cluster's time, and older ones keep their age", async () =>
 
 describe("readers learn", () => {
   const startWithHistory = async () => {
-    const [a, b] = await start("a b")
+    const [a, b] = await start("a b", (all) => withStream()(withoutReplicas(all)))
     const { position } = await readAll(a.broker, "#")
     await publish(b, 1)
     await cluster.kill("b")

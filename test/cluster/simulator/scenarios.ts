@@ -465,8 +465,30 @@ const withDatabase = {
   ...pageScenariosWithDatabase
 }
 const ownershipOf = (name: string) => name in withDatabase ? "database" : "gossip"
-/** A replica would be adopted instead. */
-const hasReplicas = (name: string) => !name.startsWith("replaced store:")
+/** These lose a store for good, and its replica would be adopted instead. */
+const losingStores = [
+  "replaced store:",
+  "DISK:",
+  "MEET: an empty node keeps messages",
+  "MEET: a linked peer whose routes are late",
+  "new messages flow when the sender of a long queue has lost its disk"
+]
+/** These silence or slow down a node at an exact moment. As a holder, it would also delay the commits of its owner. */
+const silencingHolders = [
+  "STORE: a peer keeps messages for a dead node",
+  "a status does not outlive a node that is lost before",
+  "a silent backup node delays only",
+  "the wills of a silent node are dropped",
+  "a message that the new node has passed",
+  "a client that gives up before each slow move"
+]
+/** In these, a node leaves while another one is absent. It could not take that node's replica along. */
+const leavingHolders = [
+  "a backup node publishes the wills of a lost node before it leaves",
+  "a backup node that leaves"
+]
+const hasReplicas = (name: string) =>
+  ![...losingStores, ...silencingHolders, ...leavingHolders].some((start) => name.startsWith(start))
 const chosen = process.argv.slice(2)
 const { SEED, SEEDS, TRACE } = process.env
 const seeds = Array.from({ length: Number(SEEDS || 1) }, (_, index) => Number(SEED || 1) + index)
