@@ -84,6 +84,27 @@ describe.skipIf(missingPostgres !== undefined)("a URL with several hosts", () =>
     standby.query("SELECT pg_promote()")
     expect(await asked).toBe("off")
   })
+
+  it("gives up its other connections to a silent primary when one has found the new one", async () => {
+    const database = PostgresDatabase.create()
+    const [frozen, other] = [await relayTo(database), await relayTo(database)]
+    const url = urlOf([frozen, other])
+    await run(Effect.gen(function* () {
+      const address = yield* parseAddress(url, "")
+      const [idle, busy] = [0, 1].map(() => new PgConnector(address, () => Effect.void))
+      const ask = (connector) => connector.use((connection) => connection.query(readOnly), "1 hour")
+      yield* Effect.addFinalizer(() => Effect.andThen(idle.drop(), busy.drop()))
+      other.refuse()
+      yield* Effect.forEach([idle, busy], ask)
+      other.restore()
+      frozen.stall()
+      const asked = Effect.runPromise(ask(busy))
+      asked.catch(() => {})
+      yield* Effect.promise(() => askAsStore(url))
+      yield* Effect.promise(() => expect(asked).rejects.toThrow("another host is the primary now"))
+      expect((yield* ask(idle)).rows).toEqual([{ value: "off" }])
+    }))
+  })
 })
 
 describe.skipIf(missingPostgres !== undefined)("a role that may not call pg_terminate_backend", () => {

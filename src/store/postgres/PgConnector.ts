@@ -113,9 +113,13 @@ export class PgConnector {
   }
 
   private connected(): Effect.Effect<PgSession, SqlError | StoreFailure> {
-    return Effect.suspend(() =>
-      this.held?.session.isClosed === false ? Effect.succeed(this.held.session) : this.reconnect()
-    )
+    return Effect.suspend(() => {
+      const session = this.held?.session
+      // An idle connection to a frozen primary would notice the failover only by the time-out of its next statement.
+      return session === undefined || session.isClosed || session.isSuperseded()
+        ? this.reconnect()
+        : Effect.succeed(session)
+    })
   }
 
   private reconnect(): Effect.Effect<PgSession, SqlError | StoreFailure> {
@@ -188,6 +192,7 @@ class PgSession {
   hasTimedOut = false
   isPooled: boolean
   readonly avoid: () => void
+  readonly isSuperseded: () => boolean
   /** Undefined behind a pooler, where a server process belongs to one transaction only. */
   process: ServerProcess | undefined
   readonly connection: Driver
@@ -195,10 +200,11 @@ class PgSession {
   private silentMillis: number | undefined
   private readonly isRunning = Latch.makeUnsafe()
 
-  private constructor({ avoid, connection: driver, isPooled }: FoundServer) {
+  private constructor({ avoid, connection: driver, isPooled, isSuperseded }: FoundServer) {
     this.connection = driver
     this.isPooled = isPooled
     this.avoid = avoid
+    this.isSuperseded = isSuperseded
     const { dispatch } = driver
     const query = driver.query.bind(driver)
     driver.dispatch = (message) => {
@@ -244,6 +250,9 @@ class PgSession {
     const look = Effect.suspend(() => {
       if (this.silentMillis === undefined) return this.nextStatement()
       this.silentMillis += watchMillis
+      if (this.silentMillis > watchMillis && this.isSuperseded()) {
+        return Effect.sync(() => this.fail("another host is the primary now"))
+      }
       return this.silentMillis > this.timeoutMillis ? this.giveUp() : Effect.void
     })
     return Effect.forever(Effect.andThen(Effect.sleep(watchMillis), look))

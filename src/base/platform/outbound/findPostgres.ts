@@ -17,6 +17,8 @@ export interface FoundServer {
   readonly isPooled: boolean
   /** Lets later connections begin with the next host, because this one takes logins but does no work. */
   readonly avoid: () => void
+  /** True if a later connection of this process has found the primary on another host. */
+  readonly isSuperseded: () => boolean
 }
 
 /** The server works, but does not have the role that is needed. */
@@ -31,6 +33,7 @@ const staggerMillis = 500
 
 /** The index of the host to begin with. A forgotten entry costs one search. */
 const firstHosts = new BoundedMap<string, number>(256, { unshared: "the keys come from the settings" })
+const primaries = new BoundedMap<string, number>(256, { unshared: "the keys come from the settings" })
 
 /** Fails with the reason of each host, in the order in which they were tried. */
 export const findPostgres = Effect.fnUntraced(function* (
@@ -54,6 +57,7 @@ export const findPostgres = Effect.fnUntraced(function* (
   const attempt = Effect.fnUntraced(function* (index: number, server: Server) {
     const scope = yield* Scope.fork(owner)
     const avoid = () => void (firstHosts.get(key) === index && firstHosts.set(key, (index + 1) % servers.length))
+    const isSuperseded = () => (primaries.get(key) ?? index) !== index
     let isChosen = false
     yield* connectAs(role, database, server, options).pipe(
       Scope.provide(scope),
@@ -61,7 +65,8 @@ export const findPostgres = Effect.fnUntraced(function* (
         if (Deferred.isDoneUnsafe(found)) return
         isChosen = true
         firstHosts.set(key, index)
-        Deferred.doneUnsafe(found, Effect.succeed({ ...one, avoid }))
+        if (role !== "any") primaries.set(key, index)
+        Deferred.doneUnsafe(found, Effect.succeed({ ...one, avoid, isSuperseded }))
       }),
       Effect.ensuring(Effect.suspend(() => isChosen ? Effect.void : Scope.close(scope, Exit.void)))
     )
@@ -87,7 +92,7 @@ const connectAs = Effect.fnUntraced(function* (
   database: Database,
   server: Server,
   options: PostgresOptions
-): Effect.fn.Return<Omit<FoundServer, "avoid">, HostFailure, Scope.Scope> {
+): Effect.fn.Return<Pick<FoundServer, "connection" | "isPooled">, HostFailure, Scope.Scope> {
   const connection = yield* connectPostgres(database, server, options)
   const { is_read_only, is_standby, pid } = yield* Effect.timeoutOrElse(introduction(connection, role), {
     duration: options.timeoutMillis,
