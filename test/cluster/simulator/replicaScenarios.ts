@@ -196,6 +196,20 @@ export const replicaScenarios: Record<string, (stage: Stage) => Promise<void>> =
     await expectResumed(stage, client, c, payloads)
   },
 
+  "replica: a node with a disk snapshot goes on waiting when the holder falls silent": async (stage) => {
+    const { a, b, c, world } = stage
+    const snapshot = c.disk.clone()
+    const { client, payloads } = await loseC(stage)
+    a.process.frozen = []
+    c.disk = snapshot
+    c.start()
+    await world.advance(20_000)
+    assert.ok(!b.broker.clusteredNode.links.peers.has("c"))
+    world.thaw(a.process)
+    await awaitSuccessor(stage)
+    await expectResumed(stage, client, c, payloads)
+  },
+
   "replica: a disk snapshot is recognized although the links of the former process have not ended": async (stage) => {
     const { a, c, world } = stage
     const snapshot = c.disk.clone()

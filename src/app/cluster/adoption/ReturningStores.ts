@@ -44,6 +44,8 @@ export class ReturningStores {
   private readonly needs: Needs
   /** The first and the last handshake of each process that waits. */
   private readonly waits = new Map<string, { readonly epoch: number; readonly since: number; lastAt: number }>()
+  /** The holder whose replica a waiting process lacks. Its report ends with its link, but the finding does not. */
+  private readonly lacking = new Map<string, { readonly epoch: number; readonly holder: string }>()
   private readonly settlesAt = new Map<string, number>()
 
   constructor(node: RestoredNode, needs: Needs) {
@@ -57,9 +59,12 @@ export class ReturningStores {
     const isIn = membership.table.get(name)?.epoch === epoch && membership.present.includes(name)
     if (isIn || links.links.get(name)?.phase === "up" || version.heldBackBy.length > 0) return false
     if (this.lacksReplica(name, claim)) {
+      this.lacking.set(name, { epoch, holder: replicaOf(this.node, name)?.holder ?? "" })
       this.onDue.emit(name)
       return this.isPatient(name, epoch)
     }
+    const lacked = this.lacking.get(name)
+    if (lacked?.epoch === epoch && this.isUnheard(lacked.holder)) return this.isPatient(name, epoch)
     if (this.awaitsPosition(name, claim)) return true
     const known = routes.parts.replaced.sinceOf(name)
     if (known === claim.since || claim.history === undefined || claim.chosen > 0) return false
@@ -120,6 +125,7 @@ export class ReturningStores {
 
   tick(now: number): void {
     for (const [name, { lastAt }] of this.waits) if (now - lastAt > patienceMillis) this.waits.delete(name)
+    for (const name of this.lacking.keys()) if (!this.waits.has(name)) this.lacking.delete(name)
     for (const [name, at] of this.settlesAt) if (now > at) this.settlesAt.delete(name)
   }
 }
