@@ -35,7 +35,7 @@ export class HeldReplica {
     this.context = context
   }
 
-  get held(): Held {
+  get held(): Omit<Held, "isExact"> {
     const { isDamaged, isSealed, owner } = this.mark
     return { owner, ...this.contents, waiting: this.waiting, isSealed, isDamaged }
   }

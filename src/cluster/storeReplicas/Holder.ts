@@ -38,6 +38,8 @@ class Place {
   replica: HeldReplica | undefined
   snapshot: HeldReplica | undefined
   inflow: Inflow | undefined
+  /** The streams after whose end the position of the replica has not been read yet, the present one included. */
+  streams = 0
   /** True while a recovery broker has the store. */
   isTaken = false
   /** True if a count has begun since the last stream. */
@@ -80,7 +82,9 @@ export class Holder {
   })
 
   list(): ReadonlyArray<Held> {
-    return [...this.places.values()].flatMap(({ replica }) => replica?.held ?? [])
+    return [...this.places.values()].flatMap(({ replica, streams }) =>
+      replica === undefined ? [] : { ...replica.held, isExact: streams === 0 }
+    )
   }
 
   /** The folders of the replicas that were set aside. */
@@ -126,6 +130,8 @@ export class Holder {
     const place = this.placeOf(owner)
     this.ended(owner)
     place.isCounted = false
+    place.streams++
+    this.options.onChange()
     const inflow = place.inflow = new Inflow(offer.stream, (ack) => this.send(owner, FrameKind.ReplicaAck, ack))
     this.inStream(owner, inflow, () =>
       Effect.gen({ self: this }, function* () {
@@ -158,7 +164,7 @@ export class Holder {
         place.snapshot = undefined
         yield* snapshot?.remove ?? Effect.void
         if (place.replica?.mark.isSealed === false) yield* place.replica.refresh
-      }))
+      }).pipe(Effect.ensuring(Effect.sync(() => place.streams--))))
   }
 
   /** `sender` may have another name than the replica, as after a change of its number of workers. */

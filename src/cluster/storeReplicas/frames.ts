@@ -39,8 +39,10 @@ export const Held = Layout.struct({
   /** The `StoredMember` in the replica: the owner's last start, and the first one with this store. 0 if unknown. */
   epoch: Layout.uint64,
   since: Layout.uint64,
-  /** These two are exact only while the owner sends nothing. The time is that of the owner's system clock. */
+  /** True while the owner has no stream to its holder. Otherwise `position` and `committedAt` may lag. */
+  isExact: Layout.flag,
   position,
+  /** By the owner's system clock. */
   committedAt: Layout.float64,
   bytes: Layout.uint64,
   /** Counted while the owner is absent. The queues of groups, bridges and message rules count as sessions. */

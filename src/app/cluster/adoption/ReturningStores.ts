@@ -14,7 +14,6 @@ import type { Claim } from "./Claim.ts"
 
 /** If no adoption has begun this long after the first handshake of a process, it joins without one. In ms. */
 const patienceMillis = 60_000
-const settleMillis = 500
 
 /** The newest replica of the store with which this node knows the member. One that cannot be read counts too. */
 export const replicaOf = ({ routes, storeReplicas }: RestoredNode, member: string): LocatedReplica | undefined => {
@@ -46,7 +45,6 @@ export class ReturningStores {
   private readonly waits = new Map<string, { readonly epoch: number; readonly since: number; lastAt: number }>()
   /** The holder whose replica a waiting process lacks. Its report ends with its link, but the finding does not. */
   private readonly lacking = new Map<string, { readonly epoch: number; readonly holder: string }>()
-  private readonly settlesAt = new Map<string, number>()
 
   constructor(node: RestoredNode, needs: Needs) {
     this.node = node
@@ -65,7 +63,8 @@ export class ReturningStores {
     }
     const lacked = this.lacking.get(name)
     if (lacked?.epoch === epoch && this.isUnheard(lacked.holder)) return this.isPatient(name, epoch)
-    if (this.awaitsPosition(name, claim)) return true
+    // The holder still has the link of the former process, so the replica may have more commits than it has reported.
+    if (claim.isUnused && replicaOf(this.node, name)?.isExact === false) return this.isPatient(name, epoch)
     const known = routes.parts.replaced.sinceOf(name)
     if (known === claim.since || claim.history === undefined || claim.chosen > 0) return false
     // The workers of a node link to each other, and a recovery broker cannot meet one that has a link to its name.
@@ -102,14 +101,6 @@ export class ReturningStores {
     return isUnused && !isOlder && !hasMade(history, replica.position)
   }
 
-  /** A holder reports the exact position only when its link has ended, and this handshake has just ended such a link. */
-  private awaitsPosition(name: string, { isUnused }: Claim): boolean {
-    const { needs: { now }, node, settlesAt } = this
-    if (!isUnused || replicaOf(node, name) === undefined) return false
-    if (node.links.links.has(name)) settlesAt.set(name, now() + settleMillis)
-    return now() < (settlesAt.get(name) ?? 0)
-  }
-
   private isPatient(name: string, epoch: number): boolean {
     const { needs: { log, now }, waits } = this
     const former = waits.get(name)
@@ -126,7 +117,6 @@ export class ReturningStores {
   tick(now: number): void {
     for (const [name, { lastAt }] of this.waits) if (now - lastAt > patienceMillis) this.waits.delete(name)
     for (const name of this.lacking.keys()) if (!this.waits.has(name)) this.lacking.delete(name)
-    for (const [name, at] of this.settlesAt) if (now > at) this.settlesAt.delete(name)
   }
 }
 
