@@ -7,6 +7,7 @@ import { backups } from "../features/backups/feature.ts"
 import { bridges } from "../features/bridges/feature.ts"
 import { certificates } from "../features/certificates/feature.ts"
 import { compat } from "../features/compat/feature.ts"
+import { deadLetters } from "../features/deadLetters/feature.ts"
 import { devices } from "../features/devices/feature.ts"
 import { homeAssistant } from "../features/homeAssistant/feature.ts"
 import { kafka } from "../features/kafka/feature.ts"
@@ -28,6 +29,7 @@ export const features: ReadonlyArray<Feature> = [
   certificates,
   devices,
   receipts,
+  deadLetters,
   tenants,
   sso,
   backups,

@@ -129,6 +129,10 @@ export const withGeneration = (zone: string, generation: string): string =>
 /** Takes the id of a session of a bridge or a message rule. */
 export const generationOf = (sessionId: string): string => /^\w+:[^:]+:~([\da-f]{8})(?::|$)/.exec(sessionId)?.[1] ?? ""
 
+/** The name of the queue that this session of a bridge or a message rule is a part of, such as "rule:hot". */
+export const queueNameOf = (session: { readonly clientId: string; readonly services: { readonly zone: string } }) =>
+  withGeneration(session.services.zone, generationOf(session.clientId))
+
 /** Limit of the setting `connections`. */
 export const maxBridgeConnections = 64
 

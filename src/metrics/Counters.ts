@@ -195,6 +195,13 @@ export class Counters {
   retained_deletions_forgotten_total = 0
   /** Deleted from a queue by an administrator. */
   deliveries_deleted_total = 0
+  /** Deliveries that have become dead letters. The counter of their cause has them too. */
+  dead_letters_kept_total = 0
+  dead_letters_resent_total = 0
+  /** Dead letters that were deleted at the end of their retention. */
+  dead_letters_expired_total = 0
+  /** Dead letters that were deleted early, because of a limit or a short disk. */
+  dead_letters_displaced_total = 0
   deliveries_resent_total = 0
   shared_redispatched_total = 0
   /** Members of shared groups that were disconnected at `ack_timeout`. */

@@ -62,6 +62,19 @@ export interface SessionRow {
   readonly owed?: OwedRow
   /** From this packet identifier on, the client may hold some that the store has lost (outgoing/StaleIdentifiers.ts). */
   readonly staleFrom?: number
+  /** Set if the deliveries of this row are dead letters. The user and the owner are then those of their receiver. */
+  readonly deadLetters?: DeadLettersRow
+}
+
+/** See session/giveUp.ts. */
+export interface DeadLettersRow {
+  readonly receiver: string
+  readonly isGroup?: boolean
+  readonly reason: string
+  /** When the first of them was given up. */
+  readonly at: number
+  /** True if another node may have had the same deliveries. */
+  readonly isDoubtful?: boolean
 }
 
 /** The retained values that the client may lack (session/outgoing/OwedStates.ts). */
@@ -290,6 +303,8 @@ export interface StoreStats {
 /** The migration of an open store to today's format (migration/EngineMigration.ts). */
 export interface Migration {
   readonly isFinished: boolean
+  /** True while new rows have the former format, and so lack the fields that have come since. */
+  readonly keepsFormat: boolean
   /** New rows have today's format from then on, and no other release opens the store. */
   readonly begin: Effect.Effect<void, StoreFailure>
   /** Call it after `begin`. `pause` runs between the steps. After a failure, the next call goes on from there. */

@@ -1,12 +1,16 @@
 // The kinds of state in the store, and the contract of each. docs/reference/store.md has what they do in each event.
 // The names are a part of the store format. So they stand here, also those whose records only a feature reads.
 import { Effect } from "effect"
+import { inSlices } from "../base/otp/inSlices.ts"
+import type { Scheduler } from "../base/otp/Scheduler.ts"
 import { eachRecord } from "./eachRecord.ts"
 import type { Engine, RecordRow, StoreFailure } from "./Engine.ts"
 import type { Loss } from "./Loss.ts"
 import type { Losses } from "./Losses.ts"
 
+/** They give way in this order when space is short. */
 export const stateKinds = [
+  "dead_letters",
   "sessions",
   "retained",
   "group_queues",
@@ -135,6 +139,28 @@ export const damageIn = (table: string, kinds?: ReadonlyArray<string>): StoredSt
       else if (loss.table !== table) continue
       else if (kinds === undefined || first === undefined) found.set(loss, first)
       else if (kinds.includes(first)) found.set(loss, second)
+    }
+    return found
+  })
+
+/** The keys of these tables begin with the number of a session that still exists. */
+const ofOneQueue = ["subscription", "awaiting_pubrel", "delivery", "queue"]
+/** A lost row of these tables does not say whose it was. */
+const ofAnyQueue = ["log", "session", "message", "shared_message"]
+
+/** `damage` of state that the store keeps as sessions with these numbers. */
+export const damageInQueues = (
+  scheduler: Scheduler,
+  queues: () => Iterable<{ readonly number: number; readonly name: string }>
+): StoredState["damage"] =>
+(losses) =>
+  inSlices(scheduler, function* () {
+    const bySession = Map.groupBy(losses.filter(({ table }) => ofOneQueue.includes(table)), ({ key }) => key[0])
+    const unnamed = [...losses.filter(({ table }) => ofAnyQueue.includes(table)), ...bySession.get(undefined) ?? []]
+    const found = new Map<Loss, string | undefined>(unnamed.map((loss) => [loss, undefined]))
+    for (const { name, number } of bySession.size === 0 ? [] : queues()) {
+      for (const loss of bySession.get(number) ?? []) found.set(loss, name)
+      yield 1
     }
     return found
   })

@@ -268,6 +268,7 @@ const makeServices = (
     zoneDrops: new ZoneDrops(),
     drops: undefined,
     cluster: { reconciler: null },
+    deadLetters: { keeper: null },
     digestBudget: new DigestBudget(counters),
     pendingEnds: new PendingEnds(scheduler, made.wheel),
     clientHooks: { connecting: null, subscribing: null },

@@ -23,9 +23,14 @@ import { type SessionKind, shownClient } from "../../config/sessionIds.ts"
 import { lostByFailure } from "../../metrics/generalAlerts.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import { type Engine, type StoredSession, type StoreFailure, storeFailure } from "../../store/Engine.ts"
-import type { Loss } from "../../store/Loss.ts"
 import { readableMessage } from "../../store/storedMessage.ts"
-import { damageIn, type NodeState, type StoredQueue, type StoredState } from "../../store/StoredState.ts"
+import {
+  damageIn,
+  damageInQueues,
+  type NodeState,
+  type StoredQueue,
+  type StoredState
+} from "../../store/StoredState.ts"
 import type { Core } from "../start/startCore.ts"
 import { followDowntimes } from "./followDowntimes.ts"
 import type { DurableStore } from "./openStore.ts"
@@ -155,6 +160,10 @@ const restoreSessions = Effect.fnUntraced(function* (recovery: Recovery, engine:
     const page = yield* readable(`sessions after number ${after}`, engine.readSessions(after, sessionsPerPage))
     for (const stored of page) {
       after = stored.row.session
+      if (stored.row.deadLetters !== undefined) {
+        services.deadLetters.keeper?.restore(stored)
+        continue
+      }
       read.messages += stored.pending
       const group = groupOfRow(stored.row)
       if (group !== undefined) {
@@ -238,11 +247,6 @@ function* queuesOfSessions(sessions: Sessions, kind: SessionKind): Iterable<Stor
   }
 }
 
-/** The keys of these tables begin with the number of a session that still exists. */
-const ofOneQueue = ["subscription", "awaiting_pubrel", "delivery", "queue"]
-/** A lost row of these tables does not say whose it was. */
-const ofAnyQueue = ["log", "session", "message", "shared_message"]
-
 /** Size and damage of the kinds of state that are queues. The store keeps each queue as a session with a number. */
 const queueState = (
   scheduler: Scheduler,
@@ -257,15 +261,7 @@ const queueState = (
     return sum
   }),
   expendable: null,
-  damage: (losses) =>
-    inSlices(scheduler, function* () {
-      const bySession = Map.groupBy(losses.filter(({ table }) => ofOneQueue.includes(table)), ({ key }) => key[0])
-      const unnamed = [...losses.filter(({ table }) => ofAnyQueue.includes(table)), ...bySession.get(undefined) ?? []]
-      const found = new Map<Loss, string | undefined>(unnamed.map((loss) => [loss, undefined]))
-      for (const { clientId, number = 0 } of bySession.size === 0 ? [] : queues()) {
-        for (const loss of bySession.get(number) ?? []) found.set(loss, shownClient(clientId))
-        yield 1
-      }
-      return found
-    })
+  damage: damageInQueues(scheduler, function* () {
+    for (const { clientId, number = 0 } of queues()) yield { number, name: shownClient(clientId) }
+  })
 })

@@ -129,6 +129,17 @@ export class DurableState {
     this.journal.sessionExpired(this.number)
   }
 
+  /** Ends the session, but leaves its deliveries in the store under this row. Returns the batch that has the change. */
+  replaceWith(row: SessionRow, topicFilters: Iterable<string> = []): number {
+    for (const topicFilter of topicFilters) this.unsubscribed(topicFilter)
+    this.over = true
+    return this.changedIn = this.journal.session(row)
+  }
+
+  get isOver(): boolean {
+    return this.over
+  }
+
   /** Ends the session in the store. Returns the batch that has its end. */
   end(): number {
     if (this.over) return this.changedIn

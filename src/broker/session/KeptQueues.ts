@@ -3,7 +3,7 @@
 // empty. The state is in the BridgeRegister, so all nodes agree on it. Owned by Sessions.
 // Invariant: a kept queue is resumed only for its former target, or by an operator.
 import { createHash } from "node:crypto"
-import { generationOf, withGeneration } from "../../config/sessionIds.ts"
+import { generationOf } from "../../config/sessionIds.ts"
 import type { BridgeRegister } from "./bridges/BridgeRegister.ts"
 import type { Session } from "./Session.ts"
 
@@ -36,10 +36,6 @@ export const retired = (session?: Session) => ({
 export const needsRetiring = (session: Session): boolean =>
   session.expiryMillis === Infinity ||
   (session.expiryMillis > 0 && session.expiryMillis < keptMillis && backlogOf(session) > 0)
-
-/** The name of the queue that this session is a part of, such as "rule:hot". */
-export const queueNameOf = ({ clientId, services }: Session): string =>
-  withGeneration(services.zone, generationOf(clientId))
 
 const digestIn = (target: string): string => target.slice(0, target.indexOf(" "))
 

@@ -7,7 +7,7 @@
 import { Exit } from "effect"
 import { Actor } from "../../base/otp/Actor.ts"
 import type { Timed, Timer } from "../../base/otp/TimerWheel.ts"
-import { isOfClient, kindOf, type SessionKind } from "../../config/sessionIds.ts"
+import { isOfClient, kindOf, queueNameOf, type SessionKind } from "../../config/sessionIds.ts"
 import { trackRefusal } from "../../metrics/DeliveryTracker.ts"
 import { defect } from "../../metrics/generalAlerts.ts"
 import { noOwner, type Owner } from "../../metrics/ledger/Owner.ts"
@@ -19,6 +19,7 @@ import type { MissCause, Route } from "../router/Route.ts"
 import { isForBridge } from "../router/Subscription.ts"
 import { type CheckedSession, followRules } from "./access/applyRules.ts"
 import type { ClientIdentity } from "./access/denials.ts"
+import { epochColumn } from "./access/sessionHolder.ts"
 import { AwaitingPubrel } from "./AwaitingPubrel.ts"
 import { chargeConnection, type Charged, setStored, usageOf } from "./charges.ts"
 import {
@@ -28,7 +29,8 @@ import {
   type SessionHandle
 } from "./ClientConnection.ts"
 import { expiryOf } from "./doubt/sessionEnd.ts"
-import type { DurableState } from "./DurableState.ts"
+import { type DurableState, userColumns } from "./DurableState.ts"
+import type { Addressee } from "./giveUp.ts"
 import { type HeldAcks, noReplays } from "./HeldAcks.ts"
 import { Inbox } from "./Inbox.ts"
 import type { KeptWill, LastWill } from "./LastWill.ts"
@@ -192,6 +194,11 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
   get storedLoad(): Pick<Outgoing, "storedBytes" | "storedMessages"> {
     const { durable, lazyOutgoing, stored } = this
     return lazyOutgoing ?? { storedMessages: stored, storedBytes: stored > 0 ? durable?.storedBytes ?? 0 : 0 }
+  }
+
+  get addressee(): Addressee {
+    const receiver = this.isOfClient ? this.clientId : queueNameOf(this)
+    return { receiver, ...userColumns(this), ...epochColumn(this) }
   }
 
   /** For the management API, which only reads. `stored` messages are on disk, and `outgoing` has all others. */

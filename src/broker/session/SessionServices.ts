@@ -24,6 +24,7 @@ import type { Retainer } from "../retain/Retainer.ts"
 import type { Router } from "../router/Router.ts"
 import type { Streams } from "../stream/Streams.ts"
 import type { DigestBudget } from "./DigestBudget.ts"
+import type { GiveUpServices } from "./giveUp.ts"
 import type { Groups } from "./groups/Groups.ts"
 import type { Jobs } from "./groups/Jobs.ts"
 import type { Objection, Reconciler } from "./move/RemoteSessions.ts"
@@ -76,6 +77,7 @@ export interface SessionServices {
     /** Returns the mark with which the refused claim of a user is repeated once, or undefined if the refusal holds. */
     secondMark?: (mark: string, objection: Objection) => string | undefined
   }
+  readonly deadLetters: GiveUpServices["deadLetters"]
   readonly pendingEnds: PendingEnds
   readonly digestBudget: DigestBudget
   /** When this broker started, by its clock. */

@@ -281,7 +281,7 @@ export class Sessions extends MailboxActor<SessionsMessage>
    * earlier CONNECT that the client has given up, because a crash would still bring its session back.
    */
   forget(clientId: string, session: Session | undefined): number {
-    const batch = session === undefined ? 0 : endInStore(session)
+    const batch = session === undefined ? 0 : endInStore(session, "new session")
     this.awaitEnd(clientId, batch)
     return this.unstoredEnds.get(clientId) ?? batch
   }

@@ -14,6 +14,8 @@ export interface Translation {
   readonly sendsRetain: boolean
   /** Returns the message as the client gets it. It is only used for one packet. Undefined: the client does not get it. */
   toClient(message: Message): Message | undefined
+  /** Why the last `toClient` has returned no message. Undefined if the client is not meant to get that one. */
+  readonly refusal?: "not_sendable" | "too_large" | undefined
   /**
    * Returns the message as the broker publishes it. Undefined: nobody gets it, but its publisher gets the usual
    * acknowledgement.

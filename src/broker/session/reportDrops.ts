@@ -10,6 +10,7 @@ import { thisNode } from "../../metrics/Alerts.ts"
 import { qos0Dropped } from "../../metrics/generalAlerts.ts"
 import { abandonedSessions } from "./alerts.ts"
 import { expiryOf } from "./doubt/sessionEnd.ts"
+import type { Addressee } from "./giveUp.ts"
 import type { SessionServices } from "./SessionServices.ts"
 
 const abandonedMillis = 7 * 86_400_000
@@ -31,6 +32,8 @@ export interface Receiver extends Audience {
   readonly clientId: string
   /** Only a group has it. */
   readonly audience?: Audience
+  /** Without it, the receiver has no dead letters. */
+  readonly addressee?: Addressee
 }
 
 export type DropServices = Pick<SessionServices, "log" | "scheduler" | "zone">

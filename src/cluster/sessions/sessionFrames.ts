@@ -211,14 +211,15 @@ const bounded = (count: number): number => {
   return count
 }
 
-const writePending = ({ rows, to }: FrameOutput, delivery: StoredDelivery): void => {
+export const writePending = ({ rows, to }: FrameOutput, delivery: StoredDelivery): void => {
   to.float64(delivery.sequence)
   to.float64(exchangeOf(delivery))
   writeDelivery(to, delivery)
   writeMessage(to, rows.message(delivery.stored))
 }
 
-const readPending = (from: RecordReader, ahead: number, rows: RowReaders): StoredDelivery => {
+/** `ahead` is added to its times. */
+export const readPending = (from: RecordReader, ahead: number, rows: RowReaders): StoredDelivery => {
   const sequence = from.float64()
   const exchange = from.float64()
   const row = readDelivery(from, 0, sequence, exchange)

@@ -56,6 +56,7 @@ export class BridgeTranslation implements Translation {
   catchUp: CatchUp | undefined = undefined
   private readonly parts: TranslationParts
   /** The last topic that a mapping has changed. Most messages have the same topic as the one before. */
+  refusal: Translation["refusal"] = undefined
   private lastName: TopicName | undefined = undefined
 
   constructor(parts: TranslationParts) {
@@ -91,9 +92,9 @@ export class BridgeTranslation implements Translation {
     const { limits, loops, mappings, scheduler, tally, topics, version } = this.parts
     const { receivedAt, topic } = message
     const mapped = mappings.queuedToRemote(message)
+    this.refusal = undefined
     if (mapped === undefined) {
-      tally.drop("no_mapping", message, "no topic of the bridge's settings matches it any more")
-      return undefined
+      return this.refuse("no_mapping", message, "no topic of the bridge's settings matches it any more")
     }
     if (scheduler.now - receivedAt - scheduler.clock.downtimes.refundOf(receivedAt) > mapped.maxAgeMillis) {
       tally.drop("too_old", { topic }, "it has waited longer than max_age allows")
@@ -102,18 +103,13 @@ export class BridgeTranslation implements Translation {
     const responseTopic = this.responseTopicOf(message)
     const there = responseTopic && mappings.responseToRemote(responseTopic, mapped.entry)
     if (responseTopic !== undefined && there === undefined) {
-      tally.drop("refused", owed(message, mapped.entry), "its Response Topic would be empty or too long")
-      return undefined
+      return this.refuse("refused", owed(message, mapped.entry), "its Response Topic would be empty or too long")
     }
     const sent = withoutRequest(there === responseTopic ? message : message.withResponseTopic(there))
     const oversize = sizeError(limits, sent, version === 5, this.sendsRetain)
-    if (oversize !== undefined) {
-      tally.drop("too_large", owed(message, mapped.entry), oversize)
-      return undefined
-    }
+    if (oversize !== undefined) return this.refuse("too_large", owed(message, mapped.entry), oversize)
     if (mapped.error !== undefined) {
-      tally.drop("refused", owed(message, mapped.entry), `its topic ${mapped.topic} ${mapped.error}`)
-      return undefined
+      return this.refuse("refused", owed(message, mapped.entry), `its topic ${mapped.topic} ${mapped.error}`)
     }
     if (!loops.goes(message, mapped.entry, scheduler.now)) {
       tally.dropCopy(message)
@@ -130,6 +126,11 @@ export class BridgeTranslation implements Translation {
     if (mapped.topic === topic) return isMarked ? sent.forBridge(sent.topicName) : sent
     if (this.lastName?.text !== mapped.topic) this.lastName = topics.of(mapped.topic)
     return isMarked ? sent.forBridge(this.lastName) : sent.withTopic(this.lastName)
+  }
+
+  private refuse(...[cause, message, reason]: Parameters<typeof this.parts.tally.drop>): undefined {
+    this.parts.tally.drop(cause, message, reason)
+    this.refusal = cause === "too_large" ? cause : "not_sendable"
   }
 
   toBroker(message: Message): Message | undefined {

@@ -8,6 +8,7 @@ import { invariant } from "../../base/std/invariant.ts"
 import type { ClientHooks, ConnectionServices } from "../../broker/connection/ConnectionServices.ts"
 import type { Hooks } from "../../broker/publish/MessageHooks.ts"
 import type { Marks, Router } from "../../broker/router/Router.ts"
+import type { DeadLetterKeeper } from "../../broker/session/giveUp.ts"
 import type { ResultsOf, RuleSessions } from "../../broker/session/rules/RuleSession.ts"
 import type { TrafficRecorder } from "../../metrics/ledger/TenantTraffic.ts"
 import { parts } from "./parts.ts"
@@ -28,6 +29,9 @@ interface Decisions {
   /** Does a message need its mark before it goes to other nodes? */
   readonly needsMark: Marks["concernsOthers"]
 
+  /** Who keeps the deliveries that the broker gives up? */
+  readonly deadLetters: DeadLetterKeeper
+
   /** What does the session of a message rule queue for a message? */
   readonly ruleResults: ResultsOf
   /** Does a new connection wait until the message rules have written the end of the former one? */
@@ -47,7 +51,7 @@ export class Deciders {
   private readonly claimed = new Set<Question>()
 
   constructor(services: ConnectionServices, ruleSessions: RuleSessions, logins: Logins) {
-    const { clientHooks, ledger, pendingEnds, publish: { hooks }, router } = services
+    const { clientHooks, deadLetters, ledger, pendingEnds, publish: { hooks }, router } = services
     this.setters = {
       connecting: (decider) => clientHooks.connecting = decider,
       subscribing: (decider) => clientHooks.subscribing = decider,
@@ -57,6 +61,7 @@ export class Deciders {
       preparer: (decider) => hooks.preparer = decider,
       withholds: (decider) => router.withholds = decider,
       needsMark: (decider) => router.marks.concernsOthers = decider,
+      deadLetters: (decider) => deadLetters.keeper = decider,
       ruleResults: (decider) => ruleSessions.resultsOf.set(decider),
       areRulesSplit: (isSplit) => pendingEnds.areRulesSplit = isSplit,
       loginProvider: (decider) => logins.provider.set(decider),

@@ -32,7 +32,9 @@ const requireOneQueue = (clientId: string | undefined, group: string | undefined
 
 const shownCharacters = 60
 
-const payloadText = ({ payload, payload_encoding }: QueuedMessage): string =>
+export const payloadText = (
+  { payload, payload_encoding }: Pick<QueuedMessage, "payload" | "payload_encoding">
+): string =>
   (payload_encoding === "base64" ? "base64:" : "") + plain(payload.slice(0, shownCharacters)) +
   (payload.length > shownCharacters ? "…" : "")
 

@@ -7,12 +7,10 @@ import { groupKeyOf } from "../../broker/router/Queues.ts"
 import { GroupQueue } from "../../broker/session/groups/GroupQueue.ts"
 import type { Outgoing } from "../../broker/session/outgoing/Outgoing.ts"
 import { deleteWaiting, isDeletable, type WaitingMessage } from "../../broker/session/outgoing/waitingMessages.ts"
-import { responseTopicWithin } from "../../config/tenantNames.ts"
 import type { LogFields } from "../../metrics/EventLog.ts"
-import type { PublishProperties } from "../../mqtt/Packet.ts"
 import { matches, validateTopicFilter } from "../../mqtt/Topic.ts"
 import { Invalid, NotFound, refuse, type Refused } from "../errors.ts"
-import { propertyFields, shownPayload } from "../messages/messageFields.ts"
+import { shownMessage } from "../messages/shownMessage.ts"
 import { deletionOf } from "../preview/asOf.ts"
 import { Author } from "../Principal.ts"
 import { reservedTopics } from "../reservedTopics.ts"
@@ -155,7 +153,11 @@ const sizeOf = (queue: Queue) =>
   queue.inTurn((subQueues) => sumOf(subQueues, ({ inflight, queuedMessages }) => queuedMessages + inflight.size))
 
 const show = Effect.fnUntraced(
-  function* (node: Parts<"currentSettings" | "rules" | "services">, queue: NamedQueue, query: QueueQuery) {
+  function* (
+    node: Parts<"currentSettings" | "rules" | "scheduler" | "services">,
+    queue: NamedQueue,
+    query: QueueQuery
+  ) {
     const { after, filter, limit = defaultLimit } = query
     const isMatch = yield* matching(queue.scope, filter)
     const isHidden = reservedTopics(node, queue.scope, "subscribe")
@@ -258,29 +260,9 @@ const remove = Effect.fnUntraced(
   }
 )
 
-const rowOf = (
-  { services }: Parts<"services">,
-  scope: Scope,
-  subQueue: Outgoing,
-  one: WaitingMessage
-): QueuedMessage => {
-  const { expiresAt, payload, payloadLength, properties, publisher, receivedAt, topic } = one.message
-  const { toSystemTime } = services.scheduler.clock
-  return {
-    id: idOf(subQueue, one),
-    topic: scope.shownTopic(topic),
-    qos: one.qos,
-    in_flight: one.isInFlight,
-    ...scope.publisher(publisher),
-    received_at: toSystemTime(receivedAt),
-    expires_at: expiresAt === 0 ? null : toSystemTime(expiresAt),
-    payload_bytes: payloadLength,
-    ...shownPayload(payload),
-    ...properties !== null && { properties: propertyFields(withShownTopic(scope, properties)) }
-  }
-}
-
-const withShownTopic = (scope: Scope, properties: PublishProperties): PublishProperties =>
-  properties.responseTopic === undefined
-    ? properties
-    : { ...properties, responseTopic: responseTopicWithin(scope.mountpoint, properties.responseTopic) }
+const rowOf = (node: Parts<"scheduler">, scope: Scope, subQueue: Outgoing, one: WaitingMessage): QueuedMessage => ({
+  id: idOf(subQueue, one),
+  qos: one.qos,
+  in_flight: one.isInFlight,
+  ...shownMessage(node, scope, one.message)
+})

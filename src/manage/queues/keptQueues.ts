@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import { sumOf } from "../../base/std/collections.ts"
 import { queuedBytesOf } from "../../broker/consumer/WaitingMessages.ts"
-import { queueNameOf } from "../../broker/session/KeptQueues.ts"
+import { queueNameOf } from "../../config/sessionIds.ts"
 import { endInStore } from "../../broker/session/life/end.ts"
 import { generationOf, isBridgeZone } from "../../config/sessionIds.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
@@ -67,7 +67,7 @@ export const discardKept = Effect.fnUntraced(function* (node: Changing, name: st
       const run = () => {
         if (!kept.waiting.includes(session)) return respond(0)
         const { pending } = session
-        endInStore(session)
+        endInStore(session, "administrator")
         session.terminate(ReasonCode.AdministrativeAction, "discarded by the administrator")
         respond(pending)
       }

@@ -14,6 +14,7 @@ export const items = {
   sessions: ofNodes("sessions"),
   queued_messages: ofNodes("queued messages"),
   group_messages: ofNodes("messages for shared groups"),
+  dead_letters: ofNodes("dead letters"),
   wills: ofNodes("wills"),
   retained_messages: shared("retained messages"),
   delayed_messages: ofNodes("delayed messages"),

@@ -111,6 +111,7 @@ export const brokerParts = [
   "memory",
   "ownerRates",
   "publish",
+  "reads",
   "removals",
   "retainer",
   "rewriter",

@@ -13,7 +13,7 @@ import {
 import { deletionOf, type ExpiringSession, expiryOf } from "../../broker/session/doubt/sessionEnd.ts"
 import type { QueueStatus } from "../../broker/session/groups/Groups.ts"
 import { isSession } from "../../broker/session/groups/Members.ts"
-import { queueNameOf } from "../../broker/session/KeptQueues.ts"
+import { queueNameOf } from "../../config/sessionIds.ts"
 import type { Session } from "../../broker/session/Session.ts"
 import { clientKeyOf, shownClient } from "../../config/sessionIds.ts"
 import type { AlertKind } from "../../metrics/AlertKind.ts"

@@ -12,6 +12,6 @@ export const dropWill = (session: Session): void => {
 
 export const endSession = (session: Session): void => {
   dropWill(session)
-  endInStore(session)
+  endInStore(session, "administrator")
   session.terminate(ReasonCode.AdministrativeAction, "removed by the administrator")
 }

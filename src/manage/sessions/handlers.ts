@@ -67,7 +67,7 @@ export const handlers: Handlers<typeof SessionsApi, Needs> = (node) => ({
         run: () => {
           const preview = previewNow()
           if (query.confirm !== undefined && exceeds(preview, query.confirm)) return respond({ preview })
-          respond({ batch: endInStore(session), preview })
+          respond({ batch: endInStore(session, "administrator"), preview })
           session.terminate(ReasonCode.AdministrativeAction, endedByAdministrator)
         }
       })
@@ -144,7 +144,7 @@ const endEach = Effect.fnUntraced(
       ended.messages += session.pending
       if (isConnected(session)) ended.connected++
       if (isDryRun) return
-      endInStore(session)
+      endInStore(session, "administrator")
       session.terminate(ReasonCode.AdministrativeAction, endedByAdministrator)
     }
     const steps = new SessionSteps()

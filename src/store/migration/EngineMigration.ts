@@ -59,6 +59,10 @@ export class EngineMigration implements Migration {
     return this.version === storeVersion
   }
 
+  get keepsFormat(): boolean {
+    return this.writers !== rowWriters
+  }
+
   get readers(): RowReaders {
     return readersFor(this.version)
   }

@@ -3,6 +3,7 @@
 import { Buffer } from "node:buffer"
 import { attemptReason, type Attempts } from "../../mqtt/Attempts.ts"
 import type {
+  DeadLettersRow,
   DeliveryRow,
   DeliveryState,
   MessageFields,
@@ -29,6 +30,14 @@ const willFields = new Fields<WillRow>({
   by: [4, text]
 })
 
+const deadLettersFields = new Fields<DeadLettersRow>({
+  receiver: [1, text],
+  isGroup: [2, boolean],
+  reason: [3, text],
+  at: [4, number],
+  isDoubtful: [5, boolean]
+})
+
 const sessionFields = new Fields<Omit<SessionRow, "clientId" | "connected" | "expiresAt" | "expiryMillis" | "session">>(
   {
     will: [1, orNull(willFields)],
@@ -42,7 +51,8 @@ const sessionFields = new Fields<Omit<SessionRow, "clientId" | "connected" | "ex
     expirySetting: [9, orNull(number)],
     leftAt: [10, number],
     owed: [14, new Fields<OwedRow>({ since: [1, number], droppedSince: [2, number], deletions: [3, text] })],
-    staleFrom: [15, number]
+    staleFrom: [15, number],
+    deadLetters: [16, deadLettersFields]
   }
 )
 

@@ -75,7 +75,14 @@ const Line = Schema.Union([
         dropped_since: Schema.optionalKey(Number0),
         deletions: Schema.optionalKey(Schema.Array(Schema.String))
       })),
-      owner: Schema.optionalKey(Schema.String)
+      owner: Schema.optionalKey(Schema.String),
+      dead_letters: Schema.optionalKey(Schema.Struct({
+        receiver: Schema.String,
+        is_group: Schema.Boolean,
+        reason: Schema.String,
+        at: Number0,
+        is_doubtful: Schema.Boolean
+      }))
     })
   }),
   Schema.Struct({
@@ -130,6 +137,7 @@ export const sessionLine = (
   {
     clientId,
     connected,
+    deadLetters,
     expiresAt,
     expiryMillis,
     expirySetting,
@@ -176,7 +184,16 @@ export const sessionLine = (
         ...(owed.deletions === undefined ? {} : { deletions: owed.deletions.split("\0") })
       }
     },
-    ...(owner === undefined ? {} : { owner })
+    ...(owner === undefined ? {} : { owner }),
+    ...deadLetters && {
+      dead_letters: {
+        receiver: deadLetters.receiver,
+        is_group: deadLetters.isGroup === true,
+        reason: deadLetters.reason,
+        at: deadLetters.at,
+        is_doubtful: deadLetters.isDoubtful === true
+      }
+    }
   }
 })
 
@@ -203,6 +220,15 @@ export const sessionOf = ({ session: row }: Extract<Line, { session: unknown }>)
   ...(row.user_epoch === undefined ? {} : { userEpoch: row.user_epoch }),
   ...(row.stale_from === undefined ? {} : { staleFrom: row.stale_from }),
   ...(row.left_at === undefined ? {} : { leftAt: row.left_at }),
+  ...row.dead_letters && {
+    deadLetters: {
+      receiver: row.dead_letters.receiver,
+      ...row.dead_letters.is_group && { isGroup: true },
+      reason: row.dead_letters.reason,
+      at: row.dead_letters.at,
+      ...row.dead_letters.is_doubtful && { isDoubtful: true }
+    }
+  },
   ...row.owed && {
     owed: {
       ...(row.owed.since === undefined ? {} : { since: row.owed.since }),

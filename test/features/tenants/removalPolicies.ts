@@ -3,6 +3,7 @@
 import type { StateKind } from "../../../src/store/StoredState.ts"
 
 export const statePolicies: Readonly<Record<StateKind, string>> = {
+  dead_letters: "Those of the tenant's clients and groups are deleted.",
   sessions: "Deleted with their queues and wills. The queues of the operator's clients keep the tenant's messages.",
   retained: "Deleted, and refused when another node sends them.",
   group_queues: "Deleted for filters within the tenant.",

@@ -162,7 +162,8 @@ const run = async (node, event, kinds, expect) => {
     // A row of a stream may also have the neighbours of a message.
     const around = [first, "gap", third].filter((value) => value === "gap" || values.includes(value))
     const rest = outcome.includes("neighbours") ? [] : [first, third]
-    const expected = outcome.includes("reported") ? rest : [first, second, third]
+    const hasGivenWay = kind === "dead_letters" && outcome === "oldest dropped"
+    const expected = hasGivenWay ? [] : outcome.includes("reported") ? rest : [first, second, third]
     expect.soft(values, kind).toEqual(outcome.includes("readers") ? around : expected)
   }
   losses.push(...(await node.ctl("store", "status")).losses)

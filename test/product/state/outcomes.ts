@@ -28,6 +28,7 @@ const row = (space: Space, damage: Outcomes["damaged row"], handOver: HandOver =
 })
 
 export const outcomes: Readonly<Record<StateKind, Outcomes>> = {
+  dead_letters: row("oldest dropped", "reported"),
   sessions: row("kept", "reported"),
   retained: row("kept", "reported"),
   group_queues: row("kept", "reported"),

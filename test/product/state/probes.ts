@@ -42,6 +42,22 @@ const otherBroker = (node, flags) => async () => {
 }
 
 export const probes = {
+  dead_letters: (node) => ({
+    subject: "forgetful",
+    write: async (values) => {
+      await sleepOn(await node.connect("forgetful"), "letters")
+      await publishAll(node, "letters", values)
+      await sleepOn(await node.connect("forgetful", { clean: true }), "letters")
+    },
+    read: async () => {
+      const client = await node.connect("forgetful")
+      for (const { id } of (await node.ctl("dead-letters", "list", "--receiver", "forgetful")).dead_letters) {
+        await node.ctl("dead-letters", "resend", id)
+      }
+      return drain(node, "letters", client)
+    }
+  }),
+
   sessions: (node) => ({
     subject: "sleeper",
     write: async (values) => {

@@ -43,6 +43,8 @@ const endedAtMost = 10_000
 /** Operators deny a few topics to all who subscribe to "#". So such a denial raises an alert only while it is new. */
 const partialAlertMillis = 86_400_000
 
+const withholdingMillis = 7 * 86_400_000
+
 interface ReadingSession {
   readonly clientId: string
   readonly services: SessionServices
@@ -195,6 +197,13 @@ export class ReadAuthorizer {
   awaits(message: Message, { topicFilter }: Route): boolean {
     const denial = this.rights.denials.get(topicFilter)
     return this.isUnsure(denial) || (message.receivedAt <= this.madeAt && !this.isFenced(message, denial))
+  }
+
+  /** True if the waiting messages of this route are given up, because its denial has lasted too long. */
+  isOverdue({ topicFilter }: Addressed["route"]): boolean {
+    const denial = this.rights.denials.get(topicFilter)
+    const since = denial?.since ?? this.first.at
+    return !this.isUnsure(denial) && this.session.services.scheduler.now - since >= withholdingMillis
   }
 
   /** The client does not get this message. */

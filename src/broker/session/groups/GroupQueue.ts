@@ -26,6 +26,7 @@ import {
 import { Route, type Subscriber } from "../../router/Route.ts"
 import type { SharedGroup } from "../../router/SharedGroup.ts"
 import { sessionLost } from "../alerts.ts"
+import { fateOf } from "../giveUp.ts"
 import { sizeOf } from "../outgoing/MemoryHolder.ts"
 import type { QueuedDelivery } from "../outgoing/OutgoingQueue.ts"
 import { capacityOf } from "../outgoing/queueCapacity.ts"
@@ -510,12 +511,13 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     if (!this.list.isStarted || this.hasMembers || !this.others.areKnown) return false
     const { log } = this.services
     const messages = this.subQueues.size
-    if (messages > 0 && !this.seemsRemoved) {
+    const isLoss = messages > 0 && !this.seemsRemoved
+    if (isLoss) {
       const fields = { topic_filter: this.key, messages }
       log.warning("shared group has lost its last member: its messages are dropped", fields, raisedBeside)
       this.reportEnd(last)
     }
-    this.discard()
+    this.discard(isLoss && (last === undefined || fateOf(last) !== "deleted"))
     return true
   }
 
@@ -534,10 +536,10 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     return others === 0 && (removed > 0 || removals.isRunning(name))
   }
 
-  discard(): void {
+  discard(areKept = false): void {
     if (this.isOver) return
     this.services.counters.deliveries_dropped_session_ended_total += this.subQueues.size
-    this.end()
+    this.end(areKept ? Math.floor(this.services.scheduler.now) : undefined)
   }
 
   /** The messages share the fate of the last member's session: an end that somebody wanted raises no alert. */
@@ -565,10 +567,10 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     }
   }
 
-  private end(): void {
+  private end(keptAt?: number): void {
     this.isOver = true
     for (const timer of [this.timer, this.lingerTimer]) if (timer?.active === true) this.services.wheel.cancel(timer)
-    this.subQueues.end()
+    this.subQueues.end(keptAt)
     this.releaseSuccessor()
     this.list.ended(this)
     this.others.announceBusy(this.key, false)

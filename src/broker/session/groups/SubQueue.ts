@@ -16,6 +16,7 @@ import { tenantOfGroup } from "../../router/Queues.ts"
 import { Route, type Subscriber } from "../../router/Route.ts"
 import { hasExpired, holdExpired } from "../doubt/heldMessages.ts"
 import { DurableState } from "../DurableState.ts"
+import { type Addressee, deadLettersRow, giveUpQueue, groupAddressee } from "../giveUp.ts"
 import { spillAbsent } from "../outgoing/eviction.ts"
 import { sizeOf } from "../outgoing/MemoryHolder.ts"
 import { Outgoing } from "../outgoing/Outgoing.ts"
@@ -90,6 +91,10 @@ export class SubQueue implements Subscriber, Waiter {
 
   get audience(): Audience {
     return this.queue.audience
+  }
+
+  get addressee(): Addressee {
+    return groupAddressee(this.clientId, this.owner)
   }
 
   /** The number of its row in the store. */
@@ -267,6 +272,7 @@ export class SubQueue implements Subscriber, Waiter {
     else if (hasExpired(this.services, message)) reason = "expired" // [MQTT5-3.3.2-5]
     else if (removals.covers(message) && tenantOfGroup(this.clientId) !== undefined) reason = "session_ended"
     else return false
+    if (state === DeliveryState.AwaitingPubrec) this.outgoing.drops.giveUp(message, record, "job_failed", true)
     this.removeFirst(false)
     if (reason === "expired" && holdExpired(this.services, this, message, record)) return true
     counters[reason === "withdrawn" ? "deliveries_withdrawn_total" : `deliveries_dropped_${reason}_total` as const]++
@@ -294,17 +300,26 @@ export class SubQueue implements Subscriber, Waiter {
     return this.loans.length > 0
   }
 
-  end(): void {
+  /** With `keptAt`, the stored messages become dead letters of that time. */
+  end(keptAt?: number): void {
+    const { outgoing, services, state } = this
     this.isOver = true
-    this.services.observers.ended?.(this, "session_ended")
+    services.observers.ended?.(this, "session_ended")
+    const isKept = keptAt !== undefined && this.size > 0 && services.deadLetters.keeper?.isKeeping === true
+    if (this.isSaved && state !== null && isKept) {
+      // The members that have the loans give them up by themselves.
+      for (const loan of this.loans) services.journal.done(loan)
+      const row = deadLettersRow(state.number, this.addressee, { reason: "group_ended", at: keptAt })
+      state.replaceWith(row)
+      giveUpQueue(services, { row, lastSequence: state.lastSequence, onDisk: outgoing.onDisk, held: outgoing.held })
+    } else if (this.isSaved && state !== null) {
+      state.end()
+      services.budget.willFree(storedSizeOf(outgoing))
+    }
     // The store must get no later change of these deliveries.
     for (const loan of this.loans) loan.done = true
-    const bytes = storedSizeOf(this.outgoing)
-    this.outgoing.release()
+    outgoing.release()
     this.settle()
-    if (!this.isSaved || this.state === null) return
-    this.state.end()
-    this.services.budget.willFree(bytes)
   }
 }
 

@@ -151,7 +151,8 @@ export class SubQueues {
     return this.main.tidy() && this.all.length === 1
   }
 
-  end(): void {
-    for (const subQueue of this.all) subQueue.end()
+  /** With `keptAt`, the messages become dead letters. Their times keep the order of the sub-queues. */
+  end(keptAt?: number): void {
+    for (const [index, subQueue] of [...this.all.slice(1), this.main].entries()) subQueue.end(keptAt && keptAt + index)
   }
 }

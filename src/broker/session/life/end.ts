@@ -1,8 +1,20 @@
 // The end of a session: what it gives back, drops and deletes. `terminate` and `discard` stop the actor, whose finalizer
 // then calls `cleanUp`.
+import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
+import type { SessionRow } from "../../../store/Engine.ts"
 import { isShared } from "../../router/Subscription.ts"
 import type { AwaitingPubrel } from "../AwaitingPubrel.ts"
 import { charge, setStored } from "../charges.ts"
+import { expiryOf } from "../doubt/sessionEnd.ts"
+import {
+  type Addressee,
+  deadLettersRow,
+  type Fate,
+  fateOf,
+  giveUpQueue,
+  type GiveUpReason,
+  noteFate
+} from "../giveUp.ts"
 import { countDropped, recordEnd } from "../outgoing/DropLog.ts"
 import type { Outgoing } from "../outgoing/Outgoing.ts"
 import { storedSizeOf } from "../outgoing/queueCapacity.ts"
@@ -17,6 +29,7 @@ type EndingSession = AttachedSession & {
   lazyOutgoing: Outgoing | null
   readonly lazyAwaitingPubrel: AwaitingPubrel | null
   readonly storedLoad: Pick<Outgoing, "storedBytes" | "storedMessages">
+  readonly addressee: Addressee
   stop(): void
 }
 
@@ -25,6 +38,7 @@ type EndingSession = AttachedSession & {
  * subscriptions go back to their groups.
  */
 export const terminate = (session: EndingSession, reasonCode: number, reason: string, detail: string): void => {
+  noteFate(session, fateAtEnd(session, reasonCode))
   session.inCluster?.ends()
   if (session.client !== null) {
     session.client.post({ _tag: "Close", reasonCode, reason, detail })
@@ -32,6 +46,38 @@ export const terminate = (session: EndingSession, reasonCode: number, reason: st
   } else if (session.inbox.messageCount > 0) session.inbox.deliverTo(session.outgoing)
   recordEnd(session, reasonCode, detail)
   conclude(session)
+}
+
+const fateAtEnd = (session: EndingSession, reasonCode: number): Fate | undefined => {
+  if (reasonCode === ReasonCode.AdministrativeAction) return "deleted"
+  if (session.hasCrashedOut) return fateFor(session, "session_crashed")
+  if (reasonCode === ReasonCode.SessionTakenOver) return fateFor(session, "clean_start")
+  return expiryOf(session) <= session.services.scheduler.now ? fateFor(session, "session_expired") : undefined
+}
+
+/** Undefined if the session was meant to end with its connection. */
+const fateFor = (session: EndingSession, reason: GiveUpReason): Fate | undefined => {
+  if (session.durable === null || session.expiryMillis === 0) return undefined
+  if (session.movedMessages?.isLingering === true) return "deleted"
+  const move = session.inCluster
+  return move !== null && (move.isLeaving || move.isOutdated || move.mayBeCopy)
+    ? { reason, isDoubtful: true }
+    : { reason }
+}
+
+/** The rows under which the store keeps the queues of ended sessions. */
+const keptRows = new WeakMap<EndingSession, SessionRow>()
+
+/** Ends the session in the store, and keeps its queue if its fate says so. Returns false if it does neither. */
+const keepsQueue = (session: EndingSession): boolean => {
+  const { durable, services: { deadLetters, scheduler } } = session
+  if (durable === null || durable.isOver || session.pending + session.inbox.messageCount === 0) return false
+  const fate = fateOf(session)
+  if (typeof fate !== "object" || deadLetters.keeper?.isKeeping !== true) return false
+  const row = deadLettersRow(durable.number, session.addressee, { ...fate, at: Math.floor(scheduler.now) })
+  keptRows.set(session, row)
+  durable.replaceWith(row, session.subscriptions?.topicFilters())
+  return true
 }
 
 /** Ends the session without its will and without giving messages back. Returns the batch of its end. */
@@ -57,7 +103,7 @@ const conclude = (session: EndingSession): void => {
 /** `leaveRegistry` takes the session out of the registry, and refuses the commands that came too late. */
 export const cleanUp = (session: EndingSession, leaveRegistry: () => void): void => {
   // The most important steps come first, because a later step may throw.
-  if (!leavesShared(session)) session.durable?.leave()
+  if (!leavesShared(session) && !keepsQueue(session)) session.durable?.leave()
   session.keptWill?.forget()
   session.movedMessages?.end()
   leaveRegistry()
@@ -77,24 +123,34 @@ export const cleanUp = (session: EndingSession, leaveRegistry: () => void): void
 }
 
 const dropMessages = (session: EndingSession): void => {
-  session.durable?.leave()
-  if (session.durable !== null) session.services.budget.willFree(storedSizeOf(session.storedLoad))
+  const { durable, inbox, lazyOutgoing: outgoing, services, storedLoad } = session
+  if (!keepsQueue(session)) durable?.leave()
+  const row = keptRows.get(session)
+  if (durable !== null && row !== undefined) {
+    const { bytes, messages } = outgoing?.onDisk ??
+      { messages: storedLoad.storedMessages, bytes: storedLoad.storedBytes }
+    const onDisk = { bytes, messages: messages + inbox.sequences.length }
+    giveUpQueue(services, { row, lastSequence: durable.lastSequence, onDisk, held: outgoing?.held ?? [] })
+  } else if (durable !== null) services.budget.willFree(storedSizeOf(storedLoad))
   session.services.observers.ended?.(session, "session_ended")
   countDropped(session, session.pending, () => session.countPromised())
   setStored(session, 0)
   // Without a store of its own, the session may have records of the queue of a shared group.
-  if (session.durable === null) session.lazyOutgoing?.finishRecords()
-  session.lazyOutgoing?.release()
+  if (durable === null) outgoing?.finishLoans(fateOf(session) !== "deleted")
+  outgoing?.release()
 }
 
 /**
  * Ends the session in the store at once, because a new session replaces it or an administrator removes it. Returns the
  * batch for which the CONNACK of a new session has to wait.
  */
-export const endInStore = (session: EndingSession): number => {
+export const endInStore = (session: EndingSession, by: "new session" | "administrator"): number => {
+  if (!session.isFinished) noteFate(session, by === "administrator" ? "deleted" : fateFor(session, "clean_start"))
   // If the session has messages of shared subscriptions, it first gives them back. If the broker
   // restarts in between, the store has two sessions of one client, and the later one counts.
-  return leavesShared(session) ? 0 : session.durable?.end() ?? 0
+  if (leavesShared(session)) return 0
+  keepsQueue(session)
+  return session.durable?.end() ?? 0
 }
 
 /** Deliveries of shared subscriptions may be in the store. */

@@ -6,7 +6,7 @@
 // other node are arriving, messages of the router wait in the inbox, so they come after those deliveries. For a long
 // queue they wait on disk instead (Staging.ts).
 import { sumOf } from "../../../base/std/collections.ts"
-import { type LossReason, trackRefusal } from "../../../metrics/DeliveryTracker.ts"
+import { trackRefusal } from "../../../metrics/DeliveryTracker.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import { deliveryPageBytes, DeliveryState, type StoredDelivery } from "../../../store/Engine.ts"
 import { recordedId, setMessageId } from "../../../store/messageId.ts"
@@ -14,6 +14,7 @@ import { messageOf } from "../../../store/storedMessage.ts"
 import type { MessageId } from "../../router/RemoteRoutes.ts"
 import { Route } from "../../router/Route.ts"
 import { moveIncomplete, sessionLost } from "../alerts.ts"
+import { addresseeOf, giveUp } from "../giveUp.ts"
 import { costOf } from "../outgoing/MemoryHolder.ts"
 import { reportDrops, unwantedEnd } from "../reportDrops.ts"
 import type { SessionServices } from "../SessionServices.ts"
@@ -329,7 +330,7 @@ export class MovedMessages {
       this.note({ from, deliveries: rows, taken: [] }, false)
       // Without a window, the positions of the rows tell which of them the router has still to bring.
       if (this.dedup === null) this.see([...this.seen ?? [], ...rows.flatMap((row) => idOfRow(row) ?? [])])
-    } else this.trackDiscarded(rows, this.refusesAll ? "denied" : "session_ended")
+    } else this.giveUpAll(rows, this.refusesAll ? "denied" : "session_ended")
     done(this.came === null ? this.pageIn : this.services.journal.barrier())
   }
 
@@ -343,7 +344,7 @@ export class MovedMessages {
       this.services.counters.deliveries_dropped_denied_total += page.deliveries.length
       const reason = "another user took the client id while the nodes did not see each other"
       reportDrops(this.services, this.session, { kind: sessionLost, count: page.deliveries.length, reason })
-      this.trackDiscarded(page.deliveries, "denied")
+      this.giveUpAll(page.deliveries, "denied", page.row)
       return done(0)
     }
     if (!this.session.move.startedClean && !this.hasTaken(page.from)) return done(undefined)
@@ -389,15 +390,26 @@ export class MovedMessages {
         this.dedup?.include(received, hadAll)
       }
       if (isPartial === true) this.leavePagesOnDisk()
-    } else this.trackDiscarded(state.deliveries, "session_ended")
+    } else this.giveUpAll(state.deliveries, "session_ended", state.row)
     done(this.services.journal.barrier())
     session.wake()
   }
 
-  /** The session does not take these rows, and their former session ends. */
-  trackDiscarded(rows: ReadonlyArray<StoredDelivery>, reason: LossReason): void {
-    const { services: { observers, topics }, session } = this
-    for (const row of rows) trackRefusal(observers, session, messageOf(row.stored, topics), row, reason)
+  /**
+   * The session does not take these rows, and their former session ends. They become dead letters of that session's
+   * user, if `former` names it.
+   */
+  giveUpAll(rows: ReadonlyArray<StoredDelivery>, loss: "denied" | "session_ended", former?: SessionState["row"]): void {
+    const { services, session } = this
+    const addressee = former && session.isOfClient && addresseeOf(former)
+    const reason = loss === "denied" ? "session_conflict" : "clean_start"
+    for (const row of rows) {
+      const message = messageOf(row.stored, services.topics)
+      trackRefusal(services.observers, session, message, row, loss)
+      if (!addressee || row.state === DeliveryState.AwaitingPubcomp) continue
+      // A broken move may have left a copy with another session.
+      giveUp(services, addressee, reason, { ...row, message, isDoubtful: row.qos === 2 })
+    }
   }
 
   private leavePagesOnDisk(): void {

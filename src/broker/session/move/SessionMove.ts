@@ -8,6 +8,7 @@ import type { MessageId } from "../../router/RemoteRoutes.ts"
 import { verifiedUserOf } from "../access/sessionHolder.ts"
 import { sessionLost, sessionReplaced } from "../alerts.ts"
 import type { SessionUser } from "../DurableState.ts"
+import { noteFate } from "../giveUp.ts"
 import type { LastWill } from "../LastWill.ts"
 import { reportDrops } from "../reportDrops.ts"
 import { MovedMessages, type ReceivingSession } from "./MovedMessages.ts"
@@ -263,8 +264,10 @@ export class SessionMove {
     const dismiss = (reasonCode: number, reason: string) =>
       session.command({ _tag: "Step", run: () => session.dismiss(reasonCode, reason) })
     if (token < record.endedBefore) {
-      if (token < record.token) this.reportUncheckedEnd()
-      if (token < record.token) this.outdate()
+      if (token < record.token) {
+        this.reportUncheckedEnd()
+        this.outdate()
+      } else noteFate(session, "deleted")
       this.isOutdated = true
       session.command({ _tag: "End", reasonCode: ReasonCode.SessionTakenOver, reason: takenOverElsewhere })
     } else if (token < record.token && record.node !== reconciler.node) {

@@ -11,6 +11,7 @@ import { restoreEpoch } from "../access/sessionHolder.ts"
 import { restoreReach } from "../access/tenantReach.ts"
 import { changeOwner } from "../charges.ts"
 import { DurableState } from "../DurableState.ts"
+import { fateOf, noteFate } from "../giveUp.ts"
 import { sessionRowOf } from "../life/restore.ts"
 import { costOf } from "../outgoing/MemoryHolder.ts"
 import type { Session } from "../Session.ts"
@@ -163,6 +164,7 @@ export class Staging implements StagedMessages, Timed {
     for (const donor of this.close()) {
       // The donor reports its messages as the session does.
       Object.assign(donor, { expiresAt, expiryMillis, expirySetting, leftAt })
+      noteFate(donor, fateOf(this.session))
       donor.command({ _tag: "End", reasonCode: ReasonCode.Success, reason: "" })
     }
   }

@@ -537,7 +537,7 @@ const giveUp = (present: Session, { deliveries, row }: SessionState, done: (batc
     _tag: "Step",
     run: () => {
       present.move.messages.keepOut()
-      present.move.messages.trackDiscarded(deliveries, "denied")
+      present.move.messages.giveUpAll(deliveries, "denied", row)
       done(journal.barrier())
     }
   })

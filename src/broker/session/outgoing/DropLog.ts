@@ -1,7 +1,7 @@
 // Counts the messages that one session sends and drops, and reports the dropped ones and the end of the session.
 // Each message is counted, except those under `$SYS`, which would report on themselves. While a socket is
 // full, the log gets one line. Each `qos` is the one at which the message was owed.
-import { notificationPublisher } from "../../../config/sessionIds.ts"
+import { isOfClient, notificationPublisher } from "../../../config/sessionIds.ts"
 import type { RecordedEvent } from "../../../metrics/ClientEvents.ts"
 import type { DeliveryEvent, Via } from "../../../metrics/DeliveryTracker.ts"
 import { dropReasons } from "../../../metrics/dropReasons.ts"
@@ -10,6 +10,8 @@ import { reportTenantQuota } from "../../../metrics/ledger/limitAlertOf.ts"
 import { noOwner, type Owner, shownOwner } from "../../../metrics/ledger/Owner.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import { ReasonCode, reasonName } from "../../../mqtt/ReasonCode.ts"
+import type { DurableDelivery } from "../../../store/DurableDelivery.ts"
+import { groupKeyOf } from "../../router/Queues.ts"
 import { maxCopies } from "../../router/Route.ts"
 import {
   messageMissed,
@@ -20,6 +22,7 @@ import {
   queueFull,
   sessionLost
 } from "../alerts.ts"
+import { giveUp, type GiveUpReason, type GiveUpServices, groupAddressee } from "../giveUp.ts"
 import {
   type Drops,
   type DropServices,
@@ -43,7 +46,7 @@ export const countSent = (outlet: Outlet, { topicName }: Message, qos: number): 
 
 const shortOfSpace = "the store is short of space"
 
-type Services = DropServices & Pick<SessionServices, "counters" | "drops" | "observers" | "router">
+type Services = DropServices & GiveUpServices & Pick<SessionServices, "counters" | "drops" | "observers" | "router">
 
 export class DropLog {
   private readonly services: Services
@@ -68,6 +71,19 @@ export class DropLog {
   track(message: Message, via: Via, event: DeliveryEvent, reasonCode?: number): void {
     if (message.receiptId === undefined) return
     this.services.observers.note?.(this.receiver, message, via, event, reasonCode)
+  }
+
+  /**
+   * Makes a dead letter of a stored delivery. That of a shared subscription belongs to its group. The caller ends the
+   * delivery.
+   */
+  giveUp(message: Message, record: DurableDelivery | null, reason: GiveUpReason, mayHaveArrived = false): void {
+    const { addressee } = this.receiver
+    if (record === null || record.recorded.withdrawn || addressee === undefined) return
+    const key = isOfClient(addressee.receiver) ? groupKeyOf(record.topicFilter) : undefined
+    const { qos, retain, topicFilter } = record
+    const delivery = { message, qos, retain, topicFilter, isDoubtful: mayHaveArrived && qos === 2 }
+    giveUp(this.services, key === undefined ? addressee : groupAddressee(key, addressee.owner), reason, delivery)
   }
 
   /** True if anybody is told which excess message is dropped. An eviction need not decode millions for nothing. */
@@ -180,6 +196,12 @@ export class DropLog {
     this.record(message, "the access rules deny its topic to the client")
     if (!message.topicName.isSystem) this.services.counters.deliveries_dropped_denied_total++
     countDrop(this.services.drops, "denied")
+  }
+
+  withheldTooLong(message: Message, via: Via, record: DurableDelivery): void {
+    this.denied(message, via)
+    this.raise(message, { kind: messageMissed, reason: "the access rules have withheld them for a week" })
+    this.giveUp(message, record, "withheld")
   }
 
   /** `by` names the access rule or the source. */

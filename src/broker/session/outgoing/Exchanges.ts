@@ -213,7 +213,8 @@ export class Exchanges {
       if (entry === undefined || (entry.state !== ExchangeState.AwaitingPuback && !this.lowersQoS(entry))) return
       if (reasonCode < 0x80) this.tellAcknowledged(entry)
       else this.tellRejected(entry, reasonCode)
-      this.finish(entry, true)
+      // The publisher of a rejected message waits until the store has its dead letter.
+      this.finish(entry, reasonCode < 0x80)
     } else if (type === Pubrec) {
       this.onPubrec(entry, packetIdentifier, reasonCode)
     } else if (type === Pubcomp) {
@@ -278,6 +279,7 @@ export class Exchanges {
     this.track(entry, "refused", reasonCode)
     if (connection === null || message === null || route === null) return
     if (isShared(route.topicFilter) && this.services.groups.jobs?.rejected(entry, connection) === true) return
+    if (connection.takeMessage === undefined) this.writer.drops.giveUp(message, entry.record, "rejected")
     // A bridge reports the refusals of its remote broker itself.
     if (isOfClient(connection.sessionId)) this.writer.drops.rejected(message, reasonCode)
   }

@@ -22,6 +22,7 @@ import type { ReadAuthorizer } from "../access/ReadAuthorizer.ts"
 import type { ClientConnection } from "../ClientConnection.ts"
 import { hasExpired, holdExpired } from "../doubt/heldMessages.ts"
 import type { DurableState } from "../DurableState.ts"
+import type { Addressee, HeldDeliveries } from "../giveUp.ts"
 import type { Audience } from "../reportDrops.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { StreamReaders } from "../streams/StreamReaders.ts"
@@ -63,6 +64,7 @@ interface Recipient extends QueueClient, ReadingSession, Subscriber, Waiter {
   /** True for a sub-queue in the queue of a shared group. It has no client, so it continues no exchange. */
   readonly isSubQueue?: true
   readonly audience?: Audience
+  readonly addressee?: Addressee
   readonly inbox?: { readonly sequences: ReadonlyArray<number> }
 }
 
@@ -655,6 +657,11 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
       this.forget(record)
       return true
     }
+    if (acl.isOverdue(route) && record !== null && this.services.deadLetters.keeper?.isKeeping === true) {
+      this.drops.withheldTooLong(message, route, record)
+      this.forget(record)
+      return true
+    }
     acl.noteWaiting(message, route)
     if (acl.withheld === null) this.useIdentifiers(upperIdentifiers)
     acl.withheld ??= new WithheldMessages(this.memory)
@@ -662,6 +669,14 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     // They count as a surplus, so new messages have room and do not push them out.
     this.queue.liftLimits()
     return true
+  }
+
+  /** The withheld messages are checked again if a denial has lasted too long for some of them. */
+  reviewWithheld(): void {
+    const { acl, withheld } = this
+    if (acl === null || withheld === null || withheld.areAll(({ route }) => !acl.isOverdue(route))) return
+    this.putBack()
+    this.wake()
   }
 
   /** Returns the withheld messages to the front of the queue. */
@@ -904,9 +919,18 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     this.backlog = Backlog.fromMemory({ services, session, durable, queue, inflight, backlog, keepsExchanges, kept })
   }
 
-  /** Removes the messages in memory from the store. */
-  finishRecords(): void {
-    for (const { record } of [...this.inflight.unordered(), ...this.queue.toArray()]) this.forget(record)
+  /** The deliveries in memory, oldest first. */
+  get held(): HeldDeliveries {
+    return [...this.inflight.inOrder(), ...this.queuedInMemory()]
+  }
+
+  /** A session without a store ends with records of a shared group, which the group does not take back. */
+  finishLoans(areKept: boolean): void {
+    for (const { message, record } of this.held) {
+      const wasSent = record?.state !== DeliveryState.Queued
+      if (areKept && message !== null) this.drops.giveUp(message, record, "job_failed", wasSent)
+      this.forget(record)
+    }
   }
 
   /** The session does not need its messages any more. */

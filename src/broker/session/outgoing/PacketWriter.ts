@@ -7,6 +7,7 @@ import { publishSize, writePublish } from "../../../mqtt/encodePublish.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import { PacketType } from "../../../mqtt/Packet.ts"
 import type { PublishHop } from "../../../mqtt/publishLayout.ts"
+import type { DurableDelivery } from "../../../store/DurableDelivery.ts"
 import type { Route } from "../../router/Route.ts"
 import type { ClientConnection } from "../ClientConnection.ts"
 import type { SessionServices } from "../SessionServices.ts"
@@ -64,7 +65,7 @@ export class PacketWriter {
     hop.dup = false
     hop.retain = retain
     hop.packetIdentifier = 0
-    if (this.write(connection, message, route)) this.drops.track(message, route, "sent")
+    if (this.write(connection, message, route, null)) this.drops.track(message, route, "sent")
   }
 
   /**
@@ -77,16 +78,17 @@ export class PacketWriter {
     // A tolerant client has acknowledged the first attempt. A strict one would get the message after each reconnect.
     if (dup && wouldCutOff(connection, message, route)) {
       this.drops.withControl(message, route)
+      this.drops.giveUp(message, entry.record, "not_sendable", true)
       return false
     }
     hop.qos = entry.qos
     hop.dup = dup
     hop.retain = entry.retain
     hop.packetIdentifier = entry.packetIdentifier
-    return this.write(connection, message, route)
+    return this.write(connection, message, route, entry.record)
   }
 
-  private write(connection: ClientConnection, whole: Message, route: Route): boolean {
+  private write(connection: ClientConnection, whole: Message, route: Route, record: DurableDelivery | null): boolean {
     if (connection.takeMessage !== undefined) {
       connection.takeMessage(whole, hop.packetIdentifier)
       return true
@@ -96,6 +98,7 @@ export class PacketWriter {
     const message = translation === undefined ? whole : translation.toClient(whole)
     if (message === undefined) {
       this.drops.track(whole, route, "filtered")
+      if (translation?.refusal !== undefined) this.drops.giveUp(whole, record, translation.refusal, hop.dup)
       return false
     }
     if (translation?.sendsRetain === false) hop.retain = false
@@ -109,6 +112,7 @@ export class PacketWriter {
     if (size > connection.maximumPacketSize) {
       this.drops.tooLarge(message, hop.qos, size)
       this.drops.track(whole, route, "too_large")
+      this.drops.giveUp(whole, record, "too_large", hop.dup)
       return false
     }
     if (aliases !== undefined) {

@@ -1,0 +1,142 @@
+// Brings dead letters to another node: to their receiver there, or into its store when this node leaves.
+import { Effect, Layer } from "effect"
+import { Buffer } from "node:buffer"
+import type { Addressee } from "../../broker/session/giveUp.ts"
+import { redeliver, type Redelivery } from "../../broker/session/redeliver.ts"
+import { type Codec, requestKind } from "../../cluster/requests/RequestKind.ts"
+import { readPending, writePending } from "../../cluster/sessions/sessionFrames.ts"
+import { refuse } from "../../manage/errors.ts"
+import { addHooks, ownCluster } from "../../manage/feature/Extension.ts"
+import { parts } from "../../manage/feature/parts.ts"
+import { DeliveryState, type StoredDelivery } from "../../store/Engine.ts"
+import { RecordReader } from "../../store/records/RecordReader.ts"
+import { RecordWriter } from "../../store/records/RecordWriter.ts"
+import { rowReaders, rowWriters } from "../../store/records/rows.ts"
+import { messageOf } from "../../store/storedMessage.ts"
+import { whenCommitted } from "../../store/whenCommitted.ts"
+import { DeadLettersService } from "./DeadLettersService.ts"
+import { type Entry, type Part, start } from "./Entry.ts"
+import { markAsSent } from "./resend.ts"
+import { exclusively, isDoubtful, type Letter, walk } from "./walk.ts"
+
+interface Rows {
+  readonly addressee: Addressee
+  readonly rows: ReadonlyArray<StoredDelivery>
+}
+
+/** `source` names the part on its former node. Its age is counted there, because the clocks of two nodes may differ. */
+type Moved = Rows & { readonly source: string; readonly reason: string; readonly ageMillis: number }
+
+const pageSize = 1_024
+
+/** The other fields are JSON. The times of the messages are shifted to the clock of the reader. */
+const withRows = <Request extends Rows>(now: () => number): Codec<Request> => ({
+  write: ({ rows, ...head }) => {
+    const to = new RecordWriter(4_096)
+    to.data(Buffer.from(JSON.stringify(head)))
+    to.float64(now())
+    for (const row of rows) writePending({ to, rows: rowWriters }, row)
+    return to.written()
+  },
+  read: (bytes) => {
+    const from = new RecordReader(bytes)
+    const head = JSON.parse(Buffer.from(from.largeData()).toString())
+    const [ahead, rows] = [now() - from.float64(), [] as Array<StoredDelivery>]
+    while (!from.atEnd) rows.push(readPending(from, ahead, rowReaders))
+    return { ...head, rows }
+  }
+})
+
+export const layer = Layer.effectDiscard(Effect.gen(function* () {
+  const { lifecycle, links, requests } = yield* ownCluster
+  const node = yield* parts("extensions", "journal", "scheduler", "sessions", "topics")
+  const { journal, scheduler, sessions, topics } = node
+  const service = node.extensions.get(DeadLettersService)
+  if (service === undefined) return
+  const { letters, others } = service
+  const now = () => scheduler.now
+  const committed = () => new Promise<void>((resolve) => whenCommitted(journal, journal.barrier(), resolve))
+
+  /** Both responses come when the store has the change. */
+  const resent = requestKind<Rows & { readonly isDryRun: boolean }, ReadonlyArray<Redelivery>>("resend dead letters", {
+    request: withRows(now)
+  })
+  const moved = requestKind<Moved, boolean>("move dead letters", { request: withRows(now), limitMillis: 30_000 })
+
+  requests.serve(resent, async (request) => {
+    if (journal.failing !== null) return request.rows.map(() => "busy")
+    const outcomes = await new Promise<ReadonlyArray<Redelivery>>((resolve) => redeliver(sessions, request, resolve))
+    if (!request.isDryRun) await committed()
+    return outcomes
+  })
+  others.set({
+    names: () => [...links.peers.keys()],
+    redeliver: (peer, request) =>
+      Effect.promise(async () => {
+        const result = await requests.ask(resent, peer, request, request.isDryRun ? { limitMillis: 2_000 } : {})
+        return "response" in result ? result.response : undefined
+      })
+  })
+
+  /** The last part that each peer has sent. */
+  const arriving = new Map<string, { readonly source: string; readonly part: Part }>()
+  requests.serve(moved, async ({ addressee, ageMillis, reason, rows, source }, { peer }) => {
+    if (lifecycle.state !== "member" || !letters.canStore || journal.failing !== null) return false
+    const last = arriving.get(peer)
+    const isKnown = last?.source === source && !last.part.isRemoved
+    const part = isKnown ? last.part : letters.begin(addressee, reason, now() - ageMillis)
+    arriving.set(peer, { source, part })
+    for (const row of rows) {
+      const message = messageOf(row.stored, topics)
+      letters.append(part, { ...row, message, isDoubtful: row.state !== DeliveryState.Queued })
+    }
+    letters.keepLimits()
+    await committed()
+    return true
+  })
+
+  /** If a crash repeats a page, the second copies with QoS 2 are in doubt. */
+  const movePage = Effect.fnUntraced(function* (receiver: string, page: ReadonlyArray<Letter>, part: Part) {
+    const { at, entry: { addressee, id, reason }, number } = part
+    const rows = page.map((one) => ({
+      ...one,
+      state: isDoubtful(one) ? DeliveryState.AwaitingPubrec : DeliveryState.Queued
+    }))
+    const unmark = yield* markAsSent(letters, page)
+    const request = { addressee, reason, rows, source: `${id} ${number}`, ageMillis: now() - at }
+    const result = yield* Effect.promise(() => requests.ask(moved, receiver, request))
+    if ("response" in result && result.response) return void letters.delete(part, page)
+    if ("response" in result) unmark(page)
+    return yield* refuse(`${receiver} does not take the dead letters`)
+  }, Effect.uninterruptible)
+
+  const moveEntry = (entry: Entry, receiver: string) =>
+    exclusively(
+      entry,
+      Effect.suspend(() =>
+        walk(letters, entry, {
+          after: start,
+          until: entry.end,
+          pageSize,
+          maxMillis: Infinity,
+          take: (page, part) => movePage(receiver, page, part)
+        })
+      )
+    )
+
+  yield* addHooks({
+    handOvers: {
+      dead_letters: {
+        held: () => Math.max(letters.messages, letters.parts.size),
+        move: Effect.fnUntraced(function* (receivers) {
+          letters.dropExpired()
+          for (const [index, entry] of [...letters.entries.values()].entries()) {
+            const names = receivers()
+            const inTurn = names.map((_, offset) => names[(index + offset) % names.length] ?? "")
+            if (inTurn.length > 0) yield* Effect.firstSuccessOf(inTurn.map((name) => moveEntry(entry, name)))
+          }
+        })
+      }
+    }
+  })
+}))
