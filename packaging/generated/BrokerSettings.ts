@@ -1694,4 +1694,11 @@ export interface BrokerSettings {
     /** The bridges whose messages keep the sender that the remote broker has verified. Write "bridge:NAME" for a bridge of this broker, and the user name for a bridge that logs in here. Each of them can name any sender. */
     readonly trusted_bridges?: ReadonlyArray<string> | undefined
   } | undefined
+  /** The broker keeps the stored QoS 1 and 2 messages that it cannot deliver, so that you can send them again: `emqttd ctl dead-letters list` (docs/guides/dead-letters.md). */
+  readonly dead_letters?: {
+    /** How long the broker keeps a dead letter, "1s" to "3650d". "0s" = it keeps none. */
+    readonly retention?: string | 0 | undefined
+    /** The most that dead letters take in the store, "0B" to "1TiB"; "0B" = a quarter of what the store may use, or 2.5 GiB with PostgreSQL. Each worker has this much. Above it, the oldest letters of the largest owner are deleted. */
+    readonly max_size?: string | number | undefined
+  } | undefined
 }
