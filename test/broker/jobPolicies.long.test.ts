@@ -19,6 +19,8 @@ const start = async (policy: Partial<GroupPolicy> = {}, change = (all: Settings)
   broker = await new DurableBroker((all) => change({ ...all, shared: { ...all.shared, groups } })).start()
 }
 
+const keepingNone = (all: Settings) => ({ ...all, dead_letters: { ...all.dead_letters, retentionMillis: 0 } })
+
 const reload = (groups: ReadonlyArray<GroupPolicy>) => {
   const all = broker.broker.currentSettings
   const settings = { ...all, shared: { ...all.shared, groups } }
@@ -277,9 +279,9 @@ describe("a dead letter", () => {
   })
 
   it.each([["no topic", "", jobs], ["a topic that the group would get", "dead", "$share/workers/#"]])(
-    "is kept with %s, and a higher limit sets its job free",
+    "is kept in the queue with %s and no retention, and a higher limit sets its job free",
     async (_name, deadLetterTopic, filter) => {
-      await start({ maxDeliveries: 1, deadLetterTopic })
+      await start({ maxDeliveries: 1, deadLetterTopic }, keepingNone)
       await crash(await join("one", 1, 5, filter))
       await publish("poison")
       await crashAt("poison")
@@ -302,11 +304,11 @@ describe("a dead letter", () => {
     for (const client of [dead, all]) await peek(client, 1)
     await crash(dead, "undertaker")
     await all.expectNothing()
-    expect(services().counters.shared_dead_letters_kept_total).toBe(1)
+    expect(services().counters).toMatchObject({ shared_dead_letters_total: 1, dead_letters_kept_total: 1 })
   })
 
-  it("raises the alert that stays if no group is left to keep it", async () => {
-    await start({ maxDeliveries: 1 })
+  it("raises the alert that stays if neither a group nor a retention keeps it", async () => {
+    await start({ maxDeliveries: 1 }, keepingNone)
     const one = await broker.connect(5, { clientId: "one" })
     await one.subscribe(jobs, 1)
     await publish("poison")

@@ -244,6 +244,18 @@ export const jobsDeadLettered: AlertKind = {
   describe: (count, last) => `The group has given up ${counted(count, "job")}. The last one was ${last}.`
 }
 
+export const jobsGivenUp: AlertKind = {
+  name: "jobs_given_up",
+  severity: "warning",
+  title: "A shared group has given up jobs that you can send again",
+  advice: "Find them with `emqttd ctl dead-letters list --reason job_failed`. Repair the worker, and resend them " +
+    "before dead_letters.retention ends. Then acknowledge this alert.",
+  manual: "docs/reference/shared-subscriptions.md#dead-letters",
+  ends: "acknowledgement",
+  concern: "dropped",
+  describe: (count, last) => `The broker has stored ${counted(count, "failed job")}. The last one was ${last}.`
+}
+
 export const deadLetterKept: AlertKind = {
   name: "dead_letter_kept",
   severity: "warning",

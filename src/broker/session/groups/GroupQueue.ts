@@ -399,7 +399,8 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     const { key, successor, others, services: { groups: { jobs }, journal } } = this
     const { message } = delivery
     if (successor !== null) return this.giveTo(successor.route, subQueue, delivery)
-    const deadLetter = connected > 0 && !isOrphan ? jobs?.retryDeadLetter(key, message) : undefined
+    const mayBeGivenUp = connected > 0 && !isOrphan && hasFailed(message)
+    const deadLetter = mayBeGivenUp ? jobs?.retryDeadLetter(subQueue.addressee, message) : undefined
     if (deadLetter !== undefined) {
       takeFirst(subQueue, delivery)
       if (deadLetter === "kept") this.refusals.add(message, "over")

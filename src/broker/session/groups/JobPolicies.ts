@@ -17,13 +17,14 @@ import { parseSharedFilter } from "../../../mqtt/Topic.ts"
 import type { DurableDelivery } from "../../../store/DurableDelivery.ts"
 import { groupKeyOf } from "../../router/Queues.ts"
 import type { Route, Subscriber } from "../../router/Route.ts"
-import { deadLetterKept, jobStuck, jobTimedOut, sessionLost } from "../alerts.ts"
+import { deadLetterKept, jobsGivenUp, jobStuck, jobTimedOut, sessionLost } from "../alerts.ts"
+import { type Addressee, type GivenUp, giveUp, groupAddressee } from "../giveUp.ts"
 import { ExchangeState, type InflightEntry } from "../outgoing/InflightWindow.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { failedOnce, hasFailed } from "./attempts.ts"
 import type { Jobs, MemberConnection } from "./Jobs.ts"
-import { hasRoom, isSession, type MemberSession, qosFor } from "./Members.ts"
-import { publishDeadLetter } from "./publishDeadLetter.ts"
+import { hasRoom, isSession, type MemberSession, ownerOfMember, qosFor } from "./Members.ts"
+import { type Obstacle, publishDeadLetter } from "./publishDeadLetter.ts"
 import type { Return } from "./SubQueues.ts"
 
 interface Group {
@@ -38,6 +39,8 @@ interface Exchange extends Group {
 
 interface Job extends Exchange {
   readonly message: Message
+  /** True if it has QoS 2, and its member may have taken it. */
+  readonly isDoubtful?: boolean
 }
 
 /** A client that is a member of a group with a policy. */
@@ -77,6 +80,9 @@ const isGivenUp = (message: Message, { maxDeliveries }: GroupPolicy): boolean =>
   const { count = 0, reason = "suspect" } = message.attempts ?? {}
   return reason === "rejected" || (reason !== "suspect" && maxDeliveries > 0 && count >= maxDeliveries)
 }
+
+/** The group keeps such a job and tries again, so that a consumer of its dead_letter_topic may come late. */
+const mayPass = ({ code }: Obstacle): boolean => code === "no_subscriber"
 
 export class JobPolicies implements Jobs {
   private readonly services: SessionServices
@@ -257,7 +263,8 @@ export class JobPolicies implements Jobs {
       const { entry, entry: { order, record, state }, key } = job
       // [MQTT5-4.8.2-5] A job with QoS 2 ends with the session. Its dead letter is a new message.
       if (state === ExchangeState.AwaitingPubrec && entry.written && session.expiryMillis === 0) {
-        this.giveUp({ ...job, message: failedOnce(job.message, cause, mountpoint) }, session.clientId, false)
+        const message = failedOnce(job.message, cause, mountpoint)
+        this.giveUp({ ...job, message, isDoubtful: true }, session.clientId, false)
         if (record !== null) this.services.journal.done(record)
         session.outgoing.inflight.close(entry)
       }
@@ -289,19 +296,21 @@ export class JobPolicies implements Jobs {
   }
 
   /** Returns false if the group has to keep the job. */
-  private giveUp({ entry: { route }, key, message, policy }: Job, clientId: string, canKeep: boolean): boolean {
+  private giveUp(job: Job, clientId: string, canKeep: boolean): boolean {
     const { counters, log, observers } = this.services
+    const { entry: { qos, route }, isDoubtful = false, key, message, policy } = job
     const obstacle = publishDeadLetter(this.services, key, policy, message)
-    if (route !== null && (obstacle === undefined || !canKeep)) {
-      observers.note?.(route.subscriber, message, route, obstacle === undefined ? "dead_letter" : "session_ended")
+    const group = groupAddressee(key, route === null ? undefined : ownerOfMember(route.subscriber))
+    const isLetter = obstacle === undefined ||
+      (!(canKeep && mayPass(obstacle)) && this.storeDeadLetter(group, { message, qos, isDoubtful }, obstacle))
+    if (route !== null && (isLetter || !canKeep)) {
+      observers.note?.(route.subscriber, message, route, isLetter ? "dead_letter" : "session_ended")
     }
-    const outcome = obstacle === undefined
-      ? "it is a dead letter now"
-      : `it is ${canKeep ? "kept" : "lost"}: ${obstacle}`
+    const outcome = isLetter ? "it is a dead letter now" : `it is ${canKeep ? "kept" : "lost"}: ${obstacle.text}`
     const reason = `the group has given the job up, and ${outcome}`
     log.history.record(clientId, { event: "messages_dropped", topic: message.topic, reason, by: "shared.groups" })
-    if (obstacle === undefined) return true
-    const fields = { topic_filter: key, topic: message.topic, reason: obstacle }
+    if (isLetter) return true
+    const fields = { topic_filter: key, topic: message.topic, reason: obstacle.text }
     log.about(
       key,
       "warning",
@@ -311,12 +320,24 @@ export class JobPolicies implements Jobs {
     )
     if (canKeep) {
       counters.shared_dead_letters_kept_total++
-      log.alerts.report(deadLetterKept, key, obstacle)
+      log.alerts.report(deadLetterKept, key, obstacle.text)
     } else {
       counters.deliveries_dropped_session_ended_total++
-      log.alerts.report(sessionLost, key, `the group could not keep a failed job, and ${obstacle}`)
+      log.alerts.report(sessionLost, key, `the group could not keep a failed job, and ${obstacle.text}`)
     }
     return !canKeep
+  }
+
+  /** Returns false if the broker keeps no dead letter of the job. */
+  private storeDeadLetter(group: Addressee, job: Omit<GivenUp, "retain" | "topicFilter">, obstacle: Obstacle): boolean {
+    const [{ log }, { receiver: key }, { attempts, retain, topic }] = [this.services, group, job.message]
+    if (!giveUp(this.services, group, "job_failed", { ...job, retain, topicFilter: key })) return false
+    const { count = 0, reason = "" } = attempts ?? {}
+    const fields = { topic_filter: key, topic, attempts: count, reason, not_published: obstacle.text }
+    log.about(key, "warning", "job stored as a dead letter", fields, raisedBeside)
+    const last = `on ${topic}, after ${counted(count, "attempt")} (${reason})`
+    log.alerts.report(jobsGivenUp, key, `${last}. It was not published, because ${obstacle.text}`)
+    return true
   }
 
   private requeue(jobs: ReadonlyArray<Returned>): void {
@@ -337,12 +358,14 @@ export class JobPolicies implements Jobs {
     return group !== null && isGivenUp(message, group.policy)
   }
 
-  retryDeadLetter(key: string, message: Message): "published" | "kept" | undefined {
-    const policy = hasFailed(message) ? this.groupOf(key)?.policy : undefined
+  retryDeadLetter(group: Addressee, message: Message): "dead_letter" | "kept" | undefined {
+    const { receiver: key } = group
+    const policy = this.groupOf(key)?.policy
     if (policy === undefined || !isGivenUp(message, policy)) return undefined
     const obstacle = publishDeadLetter(this.services, key, policy, message)
-    if (obstacle === undefined) return "published"
-    this.services.log.alerts.report(deadLetterKept, key, obstacle, 0)
+    if (obstacle === undefined) return "dead_letter"
+    if (!mayPass(obstacle) && this.storeDeadLetter(group, { message, qos: message.qos }, obstacle)) return "dead_letter"
+    this.services.log.alerts.report(deadLetterKept, key, obstacle.text, 0)
     return "kept"
   }
 }

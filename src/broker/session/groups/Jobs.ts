@@ -3,6 +3,7 @@
 import type { Finding } from "../../../metrics/Alerts.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import type { Route, Subscriber } from "../../router/Route.ts"
+import type { Addressee } from "../giveUp.ts"
 import type { InflightEntry } from "../outgoing/InflightWindow.ts"
 
 /** A part of `ClientConnection`. */
@@ -25,6 +26,9 @@ export interface Jobs {
   stuckJobs(): Iterable<Finding>
   /** True if the group has given the job up. */
   isKept(key: string, message: Message): boolean
-  /** For the next message of a queue. Undefined: it is no job that the group has given up. */
-  retryDeadLetter(key: string, message: Message): "published" | "kept" | undefined
+  /**
+   * For the next message of a queue. After "dead_letter", the caller removes it in this turn. Undefined: it is no job
+   * that the group has given up.
+   */
+  retryDeadLetter(group: Addressee, message: Message): "dead_letter" | "kept" | undefined
 }

@@ -1,5 +1,11 @@
 // The policies of shared groups.
-import { deadLetterKept, jobsDeadLettered, jobStuck, jobTimedOut } from "../../../../src/broker/session/alerts.ts"
+import {
+  deadLetterKept,
+  jobsDeadLettered,
+  jobsGivenUp,
+  jobStuck,
+  jobTimedOut
+} from "../../../../src/broker/session/alerts.ts"
 import type { Cause, Scene } from "../Cause.ts"
 import { leave, publish, resume, withToml } from "../losing.ts"
 
@@ -45,6 +51,12 @@ export const causes: ReadonlyArray<Cause> = [{
   cause: async (scene) => {
     ;(await working(scene, limited, "dead/#")).drop()
     return { subject, count: 1, message: /1 job\b.*on t, after 1 attempt \(disconnected\)/ }
+  }
+}, {
+  kind: jobsGivenUp,
+  cause: async (scene) => {
+    ;(await working(scene, "max_deliveries = 1")).drop()
+    return { subject, count: 1, message: /1 failed job\b.*on t, after 1 attempt.*has no dead_letter_topic/ }
   }
 }, {
   kind: deadLetterKept,
