@@ -2,7 +2,10 @@
 import type { Management } from "../../manage/feature/Management.ts"
 import { resource } from "../../manage/Resource.ts"
 
-const resources = [resource(135, () => import("./api.ts"), () => import("./handlers.ts"))] as const
+const resources = [
+  resource(135, () => import("./api.ts"), () => import("./handlers.ts")),
+  resource(136, () => import("./search/api.ts"), () => import("./search/handlers.ts"))
+] as const
 
 declare module "../../manage/Resource.ts" {
   interface ResourceLists {
