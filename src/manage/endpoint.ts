@@ -20,7 +20,7 @@ interface About {
 /** `A` is the response of the endpoint. */
 export interface Declaration<A> extends About {
   readonly combining: Combining<A>
-  /** `emqttd ctl` asks one worker, which asks all members. Most other lists of ctl cover only the local node. */
+  /** `emqttd ctl` asks one worker, which asks all members. Most other requests of ctl cover only the local node. */
   readonly isListOfCluster?: true
   /**
    * Declare it if the handler waits for a remote service, or takes long for another reason. With the parameter `wait`

@@ -3,6 +3,8 @@ import { counted } from "../../base/std/text.ts"
 import type { AlertKind, NoAlert } from "../../metrics/AlertKind.ts"
 import { describeDrops } from "../../metrics/dropReasons.ts"
 
+const getThemBack = "`emqttd ctl dead-letters list` shows the messages that you can still resend."
+
 export const queueFull: AlertKind = {
   name: "queue_full",
   severity: "error",
@@ -34,8 +36,9 @@ export const messageTooLarge: AlertKind = {
   name: "message_too_large",
   severity: "error",
   title: "Messages were too large for their receiver",
-  advice: "Raise the receiver's Maximum Packet Size, or publish smaller messages. Then acknowledge this alert.",
-  manual: "docs/concepts/durability.md#when-a-message-is-lost",
+  advice:
+    `Raise the receiver's Maximum Packet Size, or publish smaller messages. ${getThemBack} Then acknowledge this alert.`,
+  manual: "docs/guides/dead-letters.md",
   ends: "acknowledgement",
   concern: "dropped",
   counters: ["deliveries_dropped_too_large_total"],
@@ -46,9 +49,10 @@ export const messageRejected: AlertKind = {
   name: "message_rejected",
   severity: "warning",
   title: "A subscriber has rejected messages",
-  advice: "MQTT does not allow the broker to send them again. Find their topics in the log, correct the subscriber " +
-    "or the publisher, and publish them again. Then acknowledge this alert.",
-  manual: "docs/concepts/durability.md#when-a-message-is-lost",
+  advice:
+    "MQTT does not allow the broker to send them again by itself. Find their topics in the log, and correct the " +
+    `subscriber or the publisher. ${getThemBack} Then acknowledge this alert.`,
+  manual: "docs/guides/dead-letters.md",
   ends: "acknowledgement",
   concern: "dropped",
   counters: ["deliveries_dropped_rejected_total"],
@@ -101,7 +105,7 @@ export const sessionLost: AlertKind = {
   title: "Undelivered messages were lost with their session or group",
   advice: "If the receiver was removed or has unsubscribed on purpose, nothing needs repair. Otherwise find out why " +
     "it stayed away. If it needs more time, raise its Session Expiry Interval (MQTT 5) or " +
-    "session.persistent_expiry (MQTT 3). Then acknowledge this alert.",
+    `session.persistent_expiry (MQTT 3). ${getThemBack} Then acknowledge this alert.`,
   manual: "docs/concepts/sessions.md#session-and-message-expiry",
   ends: "acknowledgement",
   concern: "dropped",
@@ -127,8 +131,8 @@ export const abandonedSessions: AlertKind = {
   severity: "warning",
   title: "Abandoned sessions have lost messages",
   advice: "If their clients should have got them, find out why they stay away, and raise their Session Expiry " +
-    "Interval (MQTT 5) or session.persistent_expiry (MQTT 3). If they are gone for good, delete their sessions. See: " +
-    "emqttd ctl sessions list",
+    `Interval (MQTT 5) or session.persistent_expiry (MQTT 3). ${getThemBack} If the clients are gone for good, ` +
+    "delete their sessions. See: emqttd ctl sessions list",
   manual: "docs/concepts/sessions.md#delete-abandoned-sessions",
   ends: 7 * 86_400_000,
   concern: "dropped",

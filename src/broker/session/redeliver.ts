@@ -117,7 +117,10 @@ const taker = (session: Session, isDryRun: boolean) => {
     if (message.receiptId !== undefined) services.observers.queued?.(session, message, route, true)
     outgoing.takeOver(message, route, record)
     // The receiver has to end on the last value of a retained topic.
-    if (message.retain) session.mayMiss(message, 0, "repeated")
+    const last = message.retain ? services.retainer.get(message.topic) : undefined
+    if (last !== undefined && last.receivedAt > message.receivedAt) {
+      session.mayMiss(last, Math.min(last.qos, subscription?.qos ?? row.qos), "dropped")
+    }
     session.wake()
     return "queued"
   }

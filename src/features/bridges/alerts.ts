@@ -45,7 +45,8 @@ export const bridgeDropped: AlertKind = {
   severity: "error",
   title: "A bridge has dropped messages",
   advice: "Compare the topics and the queue in `emqttd ctl bridges show NAME` with what the remote broker allows, " +
-    "and correct one side. Then acknowledge this alert.",
+    "and correct one side. `emqttd ctl dead-letters list` shows the messages that you can still resend. Then acknowledge " +
+    "this alert.",
   manual: "docs/reference/bridges.md#why-a-bridge-drops-messages",
   ends: "acknowledgement",
   concern: "dropped",

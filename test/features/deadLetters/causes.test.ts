@@ -7,6 +7,7 @@ import { jumpClock } from "../../support/jumpClock.ts"
 import {
   alertsOf,
   day,
+  deny,
   list,
   messagesOf,
   missByCleanStart,
@@ -154,8 +155,7 @@ describe("a single delivery", () => {
     const node = await start()
     await sleeper(node, { properties: { sessionExpiryInterval: 30 * 86_400 }, keepalive: 0 })
     await publishAll(node, ["1"])
-    const rules = [{ permission: "deny", action: "subscribe", topics: ["t/#"] }]
-    expect((await adminCall(node, "PUT", "/api/v1/access-rules/", { rules })).status).toBeLessThan(300)
+    await deny(node, "t/#")
     const client = await receiver(node, { filter: null, keepalive: 0 })
     await client.expectNothing()
     jumpClock(node.broker, 6 * day)

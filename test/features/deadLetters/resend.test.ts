@@ -5,6 +5,7 @@ import { basic } from "../../support/httpBroker.ts"
 import { jumpClock } from "../../support/jumpClock.ts"
 import {
   ctl,
+  deny,
   list,
   messagesOf,
   missByCleanStart,
@@ -97,8 +98,7 @@ describe("a resend", () => {
       await sleeper(node)
       for (const topic of ["t/open", "t/secret"]) await publishAll(node, [topic], { topic })
       const client = await receiver(node, { clean: true, filter })
-      const rules = [{ permission: "deny", action: "subscribe", topics: ["t/secret"] }]
-      expect((await adminCall(node, "PUT", "/api/v1/access-rules/", { rules })).status).toBeLessThan(300)
+      await deny(node, "t/secret")
       expect(await resend(node, (await list(node))[0].id)).toEqual({ resent: 1, denied: 1 })
       expect(await take(client, 1)).toEqual(["t/open"])
     }
@@ -131,16 +131,22 @@ describe("a resend", () => {
       got.push(String(packet.payload))
       await client.acknowledge(packet)
     }
-    expect([got, await resending]).toMatchObject([numbers(20), { code: 0, stdout: /resent: 10 messages/ }])
+    expect([got, await resending]).toMatchObject([numbers(20), {
+      code: 0,
+      stdout: expect.stringMatching(/resent: 10 messages/)
+    }])
   })
 
   it("ends a retained topic on its last value", async () => {
     const node = await start()
-    const { id } = await missByCleanStart(node, ["old"], {}, { retain: true })
+    await sleeper(node)
+    await publishAll(node, ["old"], { retain: true })
+    await sleeper(node, { clean: true, filter: null })
     await publishAll(node, ["new"], { retain: true })
-    expect(await resend(node, id)).toEqual({ resent: 1 })
-    const client = await receiver(node, { filter: null })
-    expect(await take(client, 4)).toEqual(["old", "new", "old", "new"])
+    const client = await receiver(node)
+    expect(await take(client, 1)).toEqual(["new"])
+    expect(await resend(node, (await list(node))[0].id)).toEqual({ resent: 1 })
+    expect(await take(client, 2)).toEqual(["old", "new"])
   })
 
   it("continues the receipt of its message", async () => {
@@ -168,7 +174,10 @@ describe("emqttd ctl dead-letters", () => {
     for (const flags of [["--receiver", "x"], ["--reason", "rejected"], ["--until", "1h"]]) {
       expect(await listed(...flags)).not.toContain(id)
     }
-    expect(await ctl(node, "list", "--since", "soon")).toMatchObject({ code: 2, stderr: /expected an age/ })
+    expect(await ctl(node, "list", "--since", "soon")).toMatchObject({
+      code: 2,
+      stderr: expect.stringMatching(/expected an age/)
+    })
   })
 
   it("exports whole payloads as JSON lines, over several pages", async () => {
@@ -193,7 +202,7 @@ describe("emqttd ctl dead-letters", () => {
     await adminCall(node, "DELETE", "/api/v1/sessions/ingest")
     expect(await ctl(node, "resend", id)).toMatchObject({
       code: 1,
-      stdout: /1 letter not sent, .* no persistent session/
+      stdout: expect.stringMatching(/1 letter not sent, .* no persistent session/)
     })
   })
 
@@ -251,14 +260,11 @@ describe("rights", () => {
     expect((await request(node, acme, `/${own.id}/resend`, "POST")).body.resent).toBe(1)
   })
 
-  it.each([["users", "remove", "ann"], ["leaked", "user", "ann"]])(
-    "ctl %s %s deletes the user's letters",
-    async (...args) => {
-      const node = await start()
-      await missByCleanStart(node, ["1"], { clientId: "other", filter: "o" }, { topic: "o" })
-      await missByCleanStart(node, ["1"], ann)
-      expect(await runCtl(node, ...args, "--yes")).toMatchObject({ code: 0 })
-      await untilRows(node, "other clean_start 1")
-    }
-  )
+  it.each(["--purge", "--leaked"])("the deletion of a user with %s deletes its letters", async (flag) => {
+    const node = await start()
+    await missByCleanStart(node, ["1"], { clientId: "other", filter: "o" }, { topic: "o" })
+    await missByCleanStart(node, ["1"], ann)
+    expect(await runCtl(node, "users", "delete", "ann", flag, "--yes")).toMatchObject({ code: 0 })
+    await untilRows(node, "other clean_start 1")
+  })
 })

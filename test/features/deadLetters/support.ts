@@ -11,9 +11,13 @@ import { startHttpBroker } from "../../support/httpBroker.ts"
 export const day = 86_400_000
 export const prefix = "/api/v1/dead-letters"
 
+const access = `access.anonymous = "loopback"
+authentication.links = ["users", "anonymous"]
+authorization.sources = [{ type = "built_in" }, { type = "default" }]`
+
 export const start = async (toml = "") => {
   const node = await startHttpBroker(
-    fromToml(`access.anonymous = "loopback"\nauthentication.links = ["users", "anonymous"]\n${toml}`)
+    fromToml(`${access}\n${toml}`)
   )
   onTestFinished(() => node.stop())
   return node
@@ -84,6 +88,12 @@ export const take = async (client, count: number) => {
   for (const packet of packets) await client.acknowledge(packet)
   await client.expectNothing()
   return packets.map(({ payload }) => String(payload))
+}
+
+export const deny = async (node, topic: string) => {
+  const rule = { effect: "deny", action: "subscribe", topics: [topic] }
+  const { body, status } = await adminCall(node, "POST", "/api/v1/rules/", { rule })
+  expect(status, body.message).toBe(200)
 }
 
 export const runCtl = (node, ...args: ReadonlyArray<string>) =>

@@ -82,13 +82,19 @@ export const populate = async (site: Site, tenant: string | undefined, mark: str
   for (const topic of ["t/common", `t/${mark}`, "jobs", "$delayed/1000/t/common"]) {
     await publisher.publish(topic, mark, { qos: 1, retain: topic !== "jobs" })
   }
+  const forgetful = await site.connect({ clientId: `${mark}-forgetful`, ...login, ...durable })
+  await forgetful.subscribe("letters", 1)
+  await forgetful.disconnect()
+  await publisher.publish("letters", mark, { qos: 1 })
+  await (await site.connect({ clientId: `${mark}-forgetful`, ...login })).disconnect()
+  const [letters] = (await ok(site, as, `GET /dead-letters?receiver=${mark}-forgetful`)).dead_letters
   const receipt = await ok(site, as, "POST /receipts", { topic: `t/${mark}`, payload: mark, qos: 1 })
   const online = await site.connect({ clientId: "online", ...login, ...durable, will })
   await online.subscribe("t/#", 1, { rh: 2 })
   for (const clientId of ["away", "online"]) {
     await ok(site, as, `PUT /devices/${clientId}`, { note: mark, tags: [mark] })
   }
-  return { as, login, receiptId: String(receipt.id), witnesses: [online, publisher] }
+  return { as, login, receiptId: String(receipt.id), lettersId: String(letters.id), witnesses: [online, publisher] }
 }
 
 /** Values for the fields whose names match. The first one is the tenant's own. Any other field gets all values. */
@@ -234,8 +240,8 @@ export const prepareWalk = async (site: Site) => {
   const [rival, operator] = [await populate(site, "rival", marker), await populate(site, undefined, marker)]
   await ok(site, rival.as, "POST /accounts", { name: "dev", password: `${marker}-password` })
   const { delayed } = await ok(site, site.operator, "GET /delayed")
-  const receiptIds = [own, rival, operator].map(({ receiptId }) => receiptId)
-  const ids: ReadonlyArray<string> = [...delayed.map(({ id }: { id: string }) => id), ...receiptIds]
+  const otherIds = [own, rival, operator].flatMap(({ lettersId, receiptId }) => [receiptId, lettersId])
+  const ids: ReadonlyArray<string> = [...delayed.map(({ id }: { id: string }) => id), ...otherIds]
 
   const firstReads = reads(open).flatMap((one) => requests([one]).slice(0, 1))
   const stateOfOthers = async () => {

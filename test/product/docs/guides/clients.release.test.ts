@@ -83,6 +83,13 @@ it("tenants have their own topics, sessions and quotas", canRunGuides, async () 
   await expect(guide.shell("device pub -u globex/dev1 -P PASSWORD -t a -m 1")).rejects.toThrow("ends with 4")
 })
 
+it("dead letters are exported and resent", canRunGuides, async () => {
+  const guide = new Guide("docs/guides/dead-letters.md")
+  assert.include(await guide.run(), "orders/7 paid\norders/8 shipped")
+  assert.include(await guide.shell("cat letters.jsonl"), `"payload":"shipped"`)
+  assert.notInclude(await guide.shell("emqttd ctl dead-letters list"), "ingest")
+})
+
 it("a delayed message arrives, and a cancelled one is gone", canRunGuides, async () => {
   const guide = new Guide("docs/guides/delayed-messages.md")
   assert.include(await guide.run(), "pump/set off")
