@@ -1,6 +1,8 @@
 // The search that says where a message is.
-import { describe, expect, it } from "vitest"
+import { describe, expect, it, onTestFinished } from "vitest"
+import { WorkerNode } from "../../cli/WorkerNode.ts"
 import { adminCall } from "../../support/adminCall.ts"
+import { skipUnless } from "../../support/applicable.ts"
 import { basic } from "../../support/httpBroker.ts"
 import { addTenant, loginOf } from "../tenants/support.ts"
 import { ctl, messagesOf, missByCleanStart, publishAll, receiver, sleeper, start, startCluster } from "./support.ts"
@@ -136,6 +138,23 @@ topics = [{ filter = "t/#" }]`)
     expect(notes).toContain("Queues and dead letters on the node b")
     await cluster.start("b")
     expect((await find(a)).places).toEqual(expected)
+  })
+
+  it("covers all workers, and reads a stream once", async (context) => {
+    skipUnless(context, process.platform === "linux", "workers are tested on Linux")
+    const node = await WorkerNode.start("--set", "streams.history.filters=t/#")
+    onTestFinished(() => node.close())
+    const clients = await node.spread((clientId) => node.durable(clientId))
+    const sensor = await node.connect("sensor")
+    for (const [index, client] of clients.entries()) {
+      await client.subscribe(`t/${index}`, 1)
+      await sensor.publish(`t/${index}`, "1", { qos: 1 })
+      await client.receivePublishes(1)
+    }
+    const { messages } = JSON.parse((await node.ctlInProcess("dead-letters", "find", "t/#", "--json")).stdout)
+    expect(messages.map(({ place, topic }) => `${topic} ${place}`).toSorted())
+      .toEqual(clients.flatMap((_, index) => [`t/${index} queue`, `t/${index} stream`]).toSorted())
+    expect(new Set(messages.flatMap(({ node }) => node ?? [])).size).toBeGreaterThan(1)
   })
 
   it("shows a tenant only its own receivers, topics and history", async () => {

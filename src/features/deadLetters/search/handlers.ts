@@ -2,6 +2,7 @@
 // half a second, and its cursor names the step and the position in it. So any node can continue a search.
 import { Effect, Option, Schema } from "effect"
 import { Buffer } from "node:buffer"
+import { readRoundedJson } from "../../../base/platform/json/readJson.ts"
 import { formatDuration } from "../../../base/std/Quantity.ts"
 import { shownStream } from "../../../broker/stream/tenantStreamNames.ts"
 import { tenantMountpoint, tenantNameOf } from "../../../config/tenantNames.ts"
@@ -42,7 +43,7 @@ const Cursor = Schema.Struct({
 type Cursor = typeof Cursor.Type
 
 const readCursor = (text: string) =>
-  Schema.decodeUnknownOption(Schema.fromJsonString(Cursor))(Buffer.from(text, "base64url").toString())
+  Schema.decodeUnknownOption(Cursor)(readRoundedJson(Buffer.from(text, "base64url").toString()))
 
 const cursorText = (cursor: Cursor): string => Buffer.from(JSON.stringify(cursor)).toString("base64url")
 
