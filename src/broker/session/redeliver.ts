@@ -100,6 +100,8 @@ const taker = (session: Session, isDryRun: boolean) => {
   const byTopic = client && new ReadAuthorizer(session, { client, denials: new Map(), checksAll: false }, null)
   return (message: Message, row: StoredDelivery): Redelivery => {
     const { durable, outgoing, services, subscriptions } = session
+    const maxAgeMillis = session.client?.translation?.maxAgeOf?.(message) ?? Infinity
+    if (services.scheduler.now - message.receivedAt > maxAgeMillis) return "expired"
     const subscription = subscriptionFor(session, message, row)
     if (subscription?.qos === 0 && session.isOfClient) return "qos_0"
     const route = Route.stored(session, {

@@ -12,7 +12,7 @@ const stayTexts: Readonly<Record<StayCause, string>> = {
   other_user: "another user has the session now",
   denied: "the access rules deny the topic to the receiver, or its rights are not known until it connects",
   qos_0: "the receiver now subscribes with QoS 0",
-  expired: "the Message Expiry Interval has passed",
+  expired: "the Message Expiry Interval or the max_age of the bridge has passed",
   in_doubt: "the receiver may have got a message with QoS 2 already"
 }
 

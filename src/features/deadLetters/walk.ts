@@ -35,6 +35,18 @@ const readPage = Effect.fnUntraced(
   })
 )
 
+/** Two walks may read the same rows, and the store must get the end of each only once. */
+const deletedSequences = new WeakMap<Part, Set<number>>()
+
+/** After its PUBREC, a client has the message. */
+const deleteReceived = (letters: DeadLetters, part: Part, rows: ReadonlyArray<Letter>): void => {
+  for (const row of rows.filter(({ state }) => state === DeliveryState.AwaitingPubcomp)) {
+    const deleted = deletedSequences.get(part) ?? new Set()
+    if (!deleted.has(row.sequence)) letters.delete(part, [row])
+    deletedSequences.set(part, deleted.add(row.sequence))
+  }
+}
+
 /** Removes the part if no letter is left in it. */
 const tidy = Effect.fnUntraced(function* (letters: DeadLetters, part: Part) {
   const { lastSequence } = part
@@ -67,8 +79,7 @@ export const walk = Effect.fnUntraced(function* (letters: DeadLetters, entry: En
     const end = endOf(part)
     const page = yield* readPage(letters, part, part.number === after[1] ? after[2] : 0, pageSize)
     const rows = part.isRemoved ? [] : page.map((row): Letter => ({ ...row, part }))
-    // After its PUBREC, a client has the message.
-    letters.delete(part, rows.filter(({ state }) => state === DeliveryState.AwaitingPubcomp))
+    deleteReceived(letters, part, rows)
     const found = rows.filter((row) =>
       row.state !== DeliveryState.AwaitingPubcomp && comparePlaces(placeOf(row), until) <= 0
     )

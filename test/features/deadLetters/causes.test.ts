@@ -1,5 +1,7 @@
 // What becomes a dead letter, and what does not.
+import { Effect } from "effect"
 import { describe, expect, it, onTestFinished } from "vitest"
+import { awaitBatch } from "../../../src/store/whenCommitted.ts"
 import { adminCall } from "../../support/adminCall.ts"
 import { eventually } from "../../support/eventually.ts"
 import { startInnerBroker } from "../../support/innerBroker.ts"
@@ -83,6 +85,23 @@ describe("an ended queue", () => {
     const [{ id, messages }] = await list(node)
     expect(await messagesOf(node, id)).toMatchObject([{ payload: "in flight", in_doubt: true }])
     expect(messages).toBe(1)
+  })
+
+  it("on disk loses the message whose PUBREC has come when it is first read", async () => {
+    const node = await start()
+    const client = await receiver(node)
+    await publishAll(node, ["received"], { qos: 2 })
+    client.send({ cmd: "pubrec", messageId: (await client.receive("publish")).messageId })
+    await client.receive("pubrel")
+    await client.disconnect()
+    await publishAll(node, ["missed"])
+    const { durable, outgoing } = node.session("ingest")
+    await Effect.runPromise(awaitBatch(durable.journal, durable.journal.barrier()))
+    outgoing.leaveOnDisk(durable, 0)
+    await sleeper(node, { clean: true })
+    const [{ id }] = await list(node)
+    expect(await Promise.all([payloadsOf(node, id), payloadsOf(node, id)])).toEqual([["missed"], ["missed"]])
+    expect(await rows(node)).toEqual(["ingest clean_start 1"])
   })
 
   it("is not kept if an operator deletes its session, or its client ends it", async () => {
@@ -189,6 +208,22 @@ describe("a single delivery", () => {
     const [{ id, kind }] = await list(node)
     await eventually("it is resent", async () => (await resend(node, id)).resent === 1)
     expect([kind, await take(cloud, 1)]).toEqual(["bridge", ["x".repeat(2_000)]])
+  })
+
+  it("is kept if the remote broker of a bridge rejects it, and is no duplicate there later", async () => {
+    const remote = await start()
+    const rule = { effect: "deny", action: "publish", topics: ["t/1"] }
+    const { body: { number } } = await adminCall(remote, "POST", "/api/v1/rules/", { rule })
+    const { port } = remote.broker.addresses[0]
+    const cloud = await receiver(remote)
+    const node = await start(
+      `[bridges.cloud]\naddresses = ["mqtt://127.0.0.1:${port}"]\ntopics = [{ filter = "t/#", direction = "both" }]`
+    )
+    await publishAll(node, ["1"])
+    await untilRows(node, "cloud rejected 1")
+    await adminCall(remote, "DELETE", `/api/v1/rules/${number}`)
+    expect(await resend(node, (await list(node))[0].id)).toEqual({ resent: 1 })
+    expect(await take(cloud, 1)).toEqual(["1"])
   })
 
   it("is not kept if its queue overflows", async () => {

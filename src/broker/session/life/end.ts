@@ -49,8 +49,10 @@ export const terminate = (session: EndingSession, reasonCode: number, reason: st
 }
 
 const fateAtEnd = (session: EndingSession, reasonCode: number): Fate | undefined => {
-  if (reasonCode === ReasonCode.AdministrativeAction) return "deleted"
-  if (session.hasCrashedOut) return fateFor(session, "session_crashed")
+  // An administrator calls `endInStore` first. Without that, the fiber of the session was interrupted.
+  if (session.hasCrashedOut || reasonCode === ReasonCode.AdministrativeAction) {
+    return fateFor(session, "session_crashed")
+  }
   if (reasonCode === ReasonCode.SessionTakenOver) return fateFor(session, "clean_start")
   return expiryOf(session) <= session.services.scheduler.now ? fateFor(session, "session_expired") : undefined
 }
