@@ -11,8 +11,8 @@ import { QueuedMessage } from "../../manage/queues/api.ts"
 export const ListedEntry = Schema.Struct({
   /** It changes when the letters move to another node. */
   id: Schema.String,
-  kind: Schema.Literals(["client", "group", "bridge", "message_rule"]),
-  /** A client id, the filter of a shared group, or the name of a bridge or a message rule. */
+  kind: Schema.Literals(["client", "group", "bridge", "message_rule", "kafka_source"]),
+  /** A client id, the filter of a shared group, or the name of a bridge, a message rule or a Kafka source. */
   receiver: Schema.String,
   ...tenantOfRow,
   user_name: Schema.NullOr(Schema.String),
@@ -43,7 +43,9 @@ export const ShownLetter = Schema.Struct({
   /** True if it has QoS 2, and the receiver may have got it. */
   in_doubt: Schema.Boolean,
   /** An expired letter is never sent. */
-  is_expired: Schema.Boolean
+  is_expired: Schema.Boolean,
+  /** Why a sink or a Kafka source has refused it. Then the payload is the result or the record as JSON. */
+  error: Schema.optional(Schema.String)
 })
 
 /** The value of `after` for the next request. Null at the end. */
@@ -135,6 +137,7 @@ export const DeadLettersApi = group("deadLetters", {
       `Returns the messages in their order, with their properties. Payloads end after 1 MiB, unless whole=true. A page may be shorter than limit, or empty. ${aboutSelection}`,
     roles: ["administrator"],
     forTenants,
+    isListOfCluster: true,
     combining: holder
   })),
   HttpApiEndpoint.post("resend", "/:id/resend", { ...ofEntry, query: ResendQuery.fields, success: Resent }).pipe(
@@ -143,6 +146,7 @@ export const DeadLettersApi = group("deadLetters", {
       description:
         `Queues the letters for the receiver and user that have missed them, behind newer messages. stayed counts those that cannot be sent. A letter with QoS 2 that may have arrived needs in_doubt=true. With is_busy, wait a moment before the next request. dry_run=true only counts. ${aboutSelection}`,
       forTenants,
+      isListOfCluster: true,
       combining: holder
     })
   ),
@@ -151,6 +155,7 @@ export const DeadLettersApi = group("deadLetters", {
       summary: "Discard dead letters",
       description: `Deletes the letters of the entry, or the selected ones. ${aboutSelection} ${aboutDeletion}`,
       forTenants,
+      isListOfCluster: true,
       combining: holder
     })
   )

@@ -19,6 +19,7 @@ import type { DeadLetters } from "./DeadLetters.ts"
 import { DeadLettersService } from "./DeadLettersService.ts"
 import { comparePlaces, endOf, type Entry, type Place, start } from "./Entry.ts"
 import { resend } from "./resend.ts"
+import { discardSetAside, findSetAside, readSetAside, resendSetAside, setAsideRows } from "./setAside.ts"
 import { type Span, spanOf } from "./spanOf.ts"
 import { noneStayed, orderNote } from "./texts.ts"
 import { exclusively, isDoubtful, type Letter, walk } from "./walk.ts"
@@ -65,6 +66,7 @@ export const handlers: Handlers<typeof DeadLettersApi, Needs> = (node) => {
       })
     }
   )
+  const setAside = (id: string) => Effect.map(ownScope, (scope) => findSetAside(node, scope, id))
   return {
     list: Effect.fnUntraced(function* ({ query }) {
       const [{ letters }, scope] = [yield* current, yield* scopeOf(node, query)]
@@ -72,7 +74,7 @@ export const handlers: Handlers<typeof DeadLettersApi, Needs> = (node) => {
       letters.dropExpired()
       const { sort = "since" } = query
       return yield* pageResponse(node, "dead_letters", query, () => ({
-        entries: rowsOf(letters, scope, span),
+        entries: rowsOf(node, letters, scope, span),
         nameOf: ({ id }) => id,
         searchedOf: ({ receiver }) => receiver,
         keyOf: (row) => row[sort],
@@ -81,18 +83,29 @@ export const handlers: Handlers<typeof DeadLettersApi, Needs> = (node) => {
         rowOf: (row) => row
       }))
     }),
-    messages: ({ params: { id }, query }) => Effect.flatMap(find(id), (found) => read(found, query)),
-    resend: ({ params: { id }, query }) =>
-      Effect.flatMap(find(id), (found) => exclusively(found.entry, sendAgain(found, query))),
-    discard: ({ params: { id }, query }) =>
-      Effect.flatMap(find(id), (found) => exclusively(found.entry, discard(found, query)))
+    messages: Effect.fnUntraced(function* ({ params: { id }, query }) {
+      const aside = yield* setAside(id)
+      if (aside !== undefined) return yield* readSetAside(aside, query, { limit: defaultLimit, pageBytes })
+      return yield* read(yield* find(id), query)
+    }),
+    resend: Effect.fnUntraced(function* ({ params: { id }, query }) {
+      const aside = yield* setAside(id)
+      if (aside !== undefined) return yield* resendSetAside(node, aside, query)
+      return yield* Effect.flatMap(find(id), (found) => exclusively(found.entry, sendAgain(found, query)))
+    }),
+    discard: Effect.fnUntraced(function* ({ params: { id }, query }) {
+      const aside = yield* setAside(id)
+      if (aside !== undefined) return yield* discardSetAside(node, aside, query)
+      return yield* Effect.flatMap(find(id), (found) => exclusively(found.entry, discard(found, query)))
+    })
   }
 }
 
 /** Undefined stands for an entry that does not match. */
-function* rowsOf(letters: DeadLetters, scope: Scope, { since, until }: Span): Iterable<ListedEntry | undefined> {
+function* rowsOf(node: Needs, letters: DeadLetters, scope: Scope, span: Span): Iterable<ListedEntry | undefined> {
+  yield* setAsideRows(node, scope, span)
   for (const entry of [...letters.entries.values()]) {
-    const isInSpan = entry.parts.some(({ at, lastAt }) => at <= until && since <= lastAt)
+    const isInSpan = entry.parts.some(({ at, lastAt }) => at <= span.until && span.since <= lastAt)
     yield isInSpan && scope.includes(entry.tenant) ? listed(letters, scope, entry) : undefined
   }
 }

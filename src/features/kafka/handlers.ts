@@ -1,11 +1,11 @@
 // Shows the Kafka sources and their dead letters. It also tries these again or deletes them.
 import { Effect } from "effect"
-import { type Buffer, isUtf8 } from "node:buffer"
 import { deletionOf, latestOf } from "../../manage/preview/asOf.ts"
 import { changedNothing, commitChange, type Handlers, orNotFound } from "../../manage/server/Handlers.ts"
 import type { Parts } from "../../manage/server/NodeParts.ts"
-import type { Bytes, KafkaDeadLetters, KafkaSourcesApi, ListedKafkaSource } from "./api.ts"
+import type { KafkaDeadLetters, KafkaSourcesApi, ListedKafkaSource } from "./api.ts"
 import { KafkaSourcesService } from "./source/KafkaSourcesService.ts"
+import { shownRecord } from "./source/shownRecord.ts"
 import type { DeadLetter } from "./source/SourceLetters.ts"
 import type { SourceStatus } from "./source/SourceStatus.ts"
 
@@ -55,9 +55,6 @@ export const handlers: Handlers<
 
 const noSource = (name: string): string => `the settings have no Kafka source ${name}`
 
-const shown = (bytes: Buffer | null): Bytes =>
-  bytes && (isUtf8(bytes) ? bytes.toString() : { base64: bytes.toString("base64") })
-
 const letterOf = (
   { at, offset, partition, reason, record, topic }: DeadLetter
 ): KafkaDeadLetters["dead_letters"][number] => ({
@@ -66,12 +63,7 @@ const letterOf = (
   topic,
   partition,
   offset,
-  record: record === undefined ? null : {
-    timestamp: record.timestamp,
-    key: shown(record.key),
-    value: shown(record.value),
-    headers: record.headers.map(([name, value]) => ({ name: shown(name), value: shown(value) }))
-  }
+  record: record === undefined ? null : shownRecord(record)
 })
 
 const rowOf = ({ tally, ...source }: SourceStatus): ListedKafkaSource => ({

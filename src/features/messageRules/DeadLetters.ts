@@ -3,6 +3,7 @@
 // has a limited number of them; the oldest one goes first.
 import { Buffer } from "node:buffer"
 import { getOrInsert, increment, sumOf } from "../../base/std/collections.ts"
+import type { SetAside } from "../../manage/feature/SetAside.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { deadLetterKind } from "../../store/StoredState.ts"
 import { type Envelope, envelopeOf, storedForm, storedJson, storedRecord } from "./Envelope.ts"
@@ -40,6 +41,15 @@ export class DeadLetters {
 
   count(rule: string): number {
     return this.byRule.get(rule)?.size ?? 0
+  }
+
+  /** For the list of all dead letters. */
+  contentOf(rule: string, jsonOf: (refused: RefusedResult) => string): Pick<SetAside, "bytes" | "messages"> {
+    const messageOf = (refused: RefusedResult) => {
+      const { at, reason: error, result: { clientId, id, topic } } = refused
+      return { id, at, error, topic, publisher: clientId, json: () => jsonOf(refused) }
+    }
+    return { bytes: this.bytesByRule.get(rule) ?? 0, messages: () => this.of(rule).map(messageOf) }
   }
 
   get size(): number {

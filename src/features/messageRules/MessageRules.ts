@@ -18,6 +18,7 @@ import type { Settings } from "../../config/Settings.ts"
 import { decide, decider, type SetDecider } from "../../manage/feature/Deciders.ts"
 import { failIfAny } from "../../manage/feature/Extension.ts"
 import { observerPlace, type SetObserver } from "../../manage/feature/observe.ts"
+import type { SetAside } from "../../manage/feature/SetAside.ts"
 import type { Parts } from "../../manage/server/NodeParts.ts"
 import { raisedBeside } from "../../metrics/generalAlerts.ts"
 import type { Message } from "../../mqtt/Message.ts"
@@ -28,7 +29,7 @@ import type { Notifier } from "../alerts/channels/index.ts"
 import { deadLetters, messageRuleNotice, resultsLost, sinkFailing } from "./alerts.ts"
 import { type MessageRuleInvalid, openWriter, readNotice, readRule, readTemplates } from "./checkRules.ts"
 import { DeadLetters, type RefusedResult, ruleOfKey } from "./DeadLetters.ts"
-import { type Envelope, sealed, withBase64 } from "./Envelope.ts"
+import { type Envelope, fieldsJson, sealed, withBase64 } from "./Envelope.ts"
 import { Formats } from "./Formats.ts"
 import { NoticeWriter } from "./NoticeWriter.ts"
 import { type OpenFormer, withFormerResults } from "./formerResults.ts"
@@ -507,14 +508,14 @@ export class MessageRules {
     return this.active.has(name) ? this.deadLetters.of(name) : undefined
   }
 
-  /** Gives the results to the sink again. Returns their number. */
-  retry(name: string): number | undefined {
+  /** Gives the results to the sink again, by default all of them. Returns their number. */
+  retry(name: string, ids?: ReadonlySet<string>, isDryRun = false): number | undefined {
     const active = this.active.get(name)
     if (active === undefined) return undefined
     const session = this.sessionOf(active)
     if (session === undefined) return 0
-    const refused = this.deadLetters.of(name)
-    for (const { result } of refused) {
+    const refused = this.deadLetters.of(name).filter(({ result }) => ids?.has(result.id) !== false)
+    for (const { result } of isDryRun ? [] : refused) {
       session.keep([sealed(result, this.parts.core.scheduler.now, active.rule.settings.maxAgeMillis)])
       this.deadLetters.remove(name, result.id)
     }
@@ -527,6 +528,20 @@ export class MessageRules {
     const count = this.deadLetters.discard(name, until)
     active.rule.tally.discarded += count
     return count
+  }
+
+  setAside(): ReadonlyArray<SetAside> {
+    return Array.from(this.active, ([name, { rule: { tally } }]) => ({
+      kind: "message_rule",
+      name,
+      ...this.deadLetters.contentOf(name, ({ result }) => fieldsJson(result)),
+      retry: (ids, isDryRun) => Effect.sync(() => this.retry(name, ids, isDryRun) ?? 0),
+      staysBecause: "the message rule is not running",
+      discard: (ids) => {
+        for (const id of ids) this.deadLetters.remove(name, id)
+        tally.discarded += ids.size
+      }
+    }))
   }
 
   // --- status ------------------------------------------------------------------------------------------------------

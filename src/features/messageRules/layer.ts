@@ -33,6 +33,7 @@ export const layer = Layer.effect(MessageRulesService)(Effect.gen(function* () {
     apply: (settings) => rules.apply(settings),
     readsAlerts: (subject) => rules.readsAlarms(subject),
     beforeMetrics: Effect.suspend(() => rules.readWaiting),
+    setAside: () => rules.setAside(),
     samples: () => rules.list().map(messageRuleSample),
     metrics: () => messageRuleFamilies(rules.list())
   })

@@ -15,6 +15,7 @@ import type { Sample } from "../overview/Curves.ts"
 import type { Sweeping } from "../removal/Sweeping.ts"
 import type { ClusterParts, CoreParts, NodeParts, Parts, StoreParts } from "../server/NodeParts.ts"
 import { type Part, type PartName, parts } from "./parts.ts"
+import type { SetAside } from "./SetAside.ts"
 
 /** The phases of a start in their order, each with the parts that exist by then. */
 export interface PartsOfPhase {
@@ -102,6 +103,8 @@ export interface Hooks {
   status?(settings: Settings): Pick<Status, "backup" | "channels">
   /** The figures for the curves of the overview. */
   samples?(): ReadonlyArray<Sample>
+  /** The messages that it has set aside after an error, and that an operator can try again. */
+  setAside?(): ReadonlyArray<SetAside>
   /** Reads what `metrics` cannot wait for, such as the ages of stored messages. */
   readonly beforeMetrics?: Effect.Effect<void>
 

@@ -3,12 +3,13 @@
 import { Cause, Effect, Fiber, type Scope } from "effect"
 import { sumOf } from "../../../base/std/collections.ts"
 import { RateMeter } from "../../../base/std/RateMeter.ts"
+import type { SetAside } from "../../../manage/feature/SetAside.ts"
 import type { DeadLetters } from "../../messageRules/index.ts"
 import { groupOf, type KafkaSourceSettings } from "../settings/kafkaSources.ts"
 import { kafkaSourceDown } from "./alerts.ts"
 import type { CheckedSource } from "./checkSource.ts"
 import { type PublisherParts, RecordPublisher, sliceLength, type SourceRecord } from "./RecordPublisher.ts"
-import { SourceLetters } from "./SourceLetters.ts"
+import { type DeadLetter, SourceLetters } from "./SourceLetters.ts"
 import { type SourceStatus, SourceTally } from "./SourceStatus.ts"
 import { type ReaderParts, TopicReader } from "./TopicReader.ts"
 import { TopicRequests } from "./TopicRequests.ts"
@@ -91,23 +92,43 @@ export class KafkaSource {
   }
 
   /** Publishes the dead letters with the present templates. Returns the number of those that are gone. */
-  readonly retry: Effect.Effect<number> = Effect.gen({ self: this }, function* () {
-    const { letters, publisher } = this
-    let count = 0
-    const entries = letters.slice(0, Infinity).flatMap((letter): ReadonlyArray<SourceRecord> => {
-      const onDone = (isRefused: boolean) => {
-        if (isRefused) return
-        letters.remove(letter.id)
-        count++
+  readonly retry: Effect.Effect<number> = Effect.suspend(() => this.retryOnly(this.letters.slice(0, Infinity)))
+
+  private retryOnly(chosen: ReadonlyArray<DeadLetter>): Effect.Effect<number> {
+    return Effect.gen({ self: this }, function* () {
+      const { letters, publisher } = this
+      let count = 0
+      const entries = chosen.flatMap((letter): ReadonlyArray<SourceRecord> => {
+        const onDone = (isRefused: boolean) => {
+          if (isRefused) return
+          letters.remove(letter.id)
+          count++
+        }
+        return letter.record === undefined ? [] : [{ ...letter, letter, onDone }]
+      })
+      for (let at = 0; at < entries.length; at += sliceLength) {
+        const slice = publisher.publish(entries.slice(at, at + sliceLength))
+        if ((yield* Effect.timeoutOption(slice, retryMillis))._tag === "None") break
       }
-      return letter.record === undefined ? [] : [{ ...letter, letter, onDone }]
+      return count
     })
-    for (let at = 0; at < entries.length; at += sliceLength) {
-      const slice = publisher.publish(entries.slice(at, at + sliceLength))
-      if ((yield* Effect.timeoutOption(slice, retryMillis))._tag === "None") break
+  }
+
+  get setAside(): SetAside {
+    const { letters, settings: { name } } = this
+    return {
+      kind: "kafka_source",
+      name,
+      ...letters.content,
+      retry: (ids, isDryRun) =>
+        Effect.suspend(() => {
+          const chosen = letters.slice(0, Infinity).filter(({ id, record }) => ids.has(id) && record !== undefined)
+          return isDryRun ? Effect.succeed(chosen.length) : this.retryOnly(chosen)
+        }),
+      staysBecause: "the source has not kept the record, or still cannot publish it",
+      discard: (ids) => ids.forEach((id) => letters.remove(id))
     }
-    return count
-  })
+  }
 
   status(node: string | undefined): SourceStatus {
     const { filter, lastError, letters, parts: { core: { scheduler } }, settings, tally } = this

@@ -82,6 +82,10 @@ export class KafkaSources {
     return this.byName.get(name)
   }
 
+  setAside() {
+    return Array.from(this.byName.values(), ({ setAside }) => setAside)
+  }
+
   list(): ReadonlyArray<SourceStatus> {
     return Array.from(this.byName, ([name, source]) => source.status(this.nodeOf(name)))
   }

@@ -11,6 +11,7 @@ import {
 } from "../../messageRules/index.ts"
 import type { KafkaSourceSettings } from "../settings/kafkaSources.ts"
 import { type Header, type KafkaRecord, sizeOf } from "./batches.ts"
+import { shownRecord } from "./shownRecord.ts"
 
 export interface DeadLetter {
   readonly id: string
@@ -70,6 +71,13 @@ export class SourceLetters {
 
   get count(): number {
     return this.letters.count(this.name)
+  }
+
+  get content() {
+    return this.letters.contentOf(this.name, (refused) => {
+      const { offset, partition, record } = letterOf(refused)
+      return JSON.stringify({ ...record && shownRecord(record), partition, offset })
+    })
   }
 
   /** The oldest first. */

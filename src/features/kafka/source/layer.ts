@@ -52,6 +52,7 @@ export const layer = Layer.effect(KafkaSourcesService)(Effect.gen(function* () {
   yield* addHooks({
     apply: (settings) => sources.apply(settings),
     onReady: serve,
+    setAside: () => sources.setAside(),
     metrics: () => kafkaSourceFamilies(sources.list()),
     // The sources commit their offsets while subscribers can still get their messages.
     beforeStop: serve(undefined)

@@ -1,0 +1,28 @@
+// The messages that an extension has set aside after an error, and keeps in its own way. The list of dead letters shows
+// them to the operator beside those of the core.
+import type { Effect } from "effect"
+
+export interface SetAsideMessage {
+  readonly id: string
+  /** When it was set aside, in ms since 1970. */
+  readonly at: number
+  readonly error: string
+  readonly topic: string
+  readonly publisher: string
+  /** Its content as JSON. */
+  json(): string
+}
+
+/** What one message rule or Kafka source has set aside, at one moment. */
+export interface SetAside {
+  readonly kind: "kafka_source" | "message_rule"
+  readonly name: string
+  readonly bytes: number
+  /** The oldest comes first. Each call makes the list anew. */
+  messages(): ReadonlyArray<SetAsideMessage>
+  /** Returns the number of messages that have left the list. A dry run returns the number that it would try. */
+  retry(ids: ReadonlySet<string>, isDryRun: boolean): Effect.Effect<number>
+  /** Why a message may stay after a retry. It continues "…, because". */
+  readonly staysBecause: string
+  discard(ids: ReadonlySet<string>): void
+}
