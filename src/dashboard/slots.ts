@@ -3,6 +3,7 @@ import type { ComponentChildren, FunctionComponent } from "preact"
 import type { ClientDetails } from "../manage/clients/api.ts"
 import type { ListenerStatus } from "../manage/listeners/api.ts"
 import type { NewMessage } from "../manage/messages/api.ts"
+import type { AlertRow } from "../metrics/AlertRow.ts"
 import type { OpenDraft } from "./forms/basis.tsx"
 import type { PartName } from "./state/parts.ts"
 import { LazySlot, Slot } from "./state/Slot.tsx"
@@ -14,6 +15,9 @@ export const stateLineItems = new Slot<FunctionComponent>()
 
 /** On the last entry of the navigation's group "top". */
 export const navigationBadges = new Slot<FunctionComponent>()
+
+/** Beside the buttons of an active alert, or of several alerts of one kind. */
+export const alertLinks = new Slot<FunctionComponent<{ readonly of: readonly [AlertRow, ...Array<AlertRow>] }>>()
 
 /** Ways to log in through another site. */
 export const externalLogins = new Slot<{

@@ -10,6 +10,7 @@ export const parts = [
   "Devices",
   "Topics",
   "Streams",
+  "Dead letters",
   "Try it",
   "Listeners",
   "Access",

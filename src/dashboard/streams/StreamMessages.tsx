@@ -1,6 +1,7 @@
 // The messages of one stream as a table, with a topic filter and a time range.
 import { useState } from "preact/hooks"
 import type { MessagesPage } from "../../manage/streams/api.ts"
+import { enteredTime } from "../format/enteredTime.ts"
 import { inPath, withQuery } from "../state/api.ts"
 import { Field, type Fields, Form } from "../widgets/Form.tsx"
 import { MessageTable, useMessages } from "../widgets/MessageTable.tsx"
@@ -16,14 +17,6 @@ const t = {
   lost: (nodes: ReadonlyArray<string>) => `Some messages of this range have expired or are lost: ${nodes.join(", ")}.`
 } as const
 
-/** The page shows local times, so a time without a zone is local. */
-const timeOf = (text: string): string | undefined => {
-  const millis = /^\d{4}-\d\d-\d\d([ T][\d:.]+)?$/.test(text)
-    ? Date.parse(text.length === 10 ? `${text}T00:00` : text.replace(" ", "T"))
-    : NaN
-  return Number.isNaN(millis) ? text || undefined : String(millis)
-}
-
 export const StreamMessages = ({ name }: { readonly name: string }) => {
   const [range, setRange] = useState<Readonly<Record<string, string | undefined>>>({})
   const pages = usePages()
@@ -32,7 +25,7 @@ export const StreamMessages = ({ name }: { readonly name: string }) => {
   const lost = response.value?.lost ?? []
   const show = (field: Fields) => {
     pages.turn([])
-    const [since, until] = ["since", "until"].map((key) => timeOf(field(key).trim()))
+    const [since, until] = ["since", "until"].map((key) => enteredTime(field(key)))
     setRange({ filter: field("filter") || undefined, since, until })
   }
   return (

@@ -1,10 +1,9 @@
 // A button that saves a CSV export of the API, and reports the nodes that it lacks.
-import { useState } from "preact/hooks"
 import type { Missing } from "../../manage/combining.ts"
 import { request, withQuery } from "../state/api.ts"
 import { texts } from "../texts.ts"
-import { showError } from "./notices.tsx"
 import { save } from "./Payload.tsx"
+import { TaskButton } from "./TaskButton.tsx"
 
 interface Props {
   readonly verb: string
@@ -23,12 +22,4 @@ const saveCsv = async ({ file, path, query }: Props): Promise<void> => {
   if (missing.length > 0) throw new Error(texts.page.missing(missing.map(({ node }) => node)))
 }
 
-export const ExportCsv = (props: Props) => {
-  const [isSaving, setSaving] = useState(false)
-  const run = () => {
-    if (isSaving) return
-    setSaving(true)
-    void saveCsv(props).catch(showError).finally(() => setSaving(false))
-  }
-  return <button aria-disabled={isSaving} onClick={run}>{props.verb}</button>
-}
+export const ExportCsv = (props: Props) => <TaskButton verb={props.verb} run={() => saveCsv(props)} />

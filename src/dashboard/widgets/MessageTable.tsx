@@ -74,16 +74,23 @@ interface Props<Row> {
   readonly timeOf: (row: Row) => number
   readonly keyOf: (row: Row, index: number) => string
   readonly qosOf?: Column<Row>["cell"]
+  /** The column of check boxes. */
+  readonly selector?: Column<Row> | false
+  /** These follow the usual columns. */
+  readonly moreColumns?: ReadonlyArray<Column<Row> | false>
   readonly actions?: Column<Row>["cell"] | false
 }
 
-export const MessageTable = <Row extends ShownMessage>({ pages, qosOf, timeOf, ...table }: Props<Row>) => (
+export const MessageTable = <Row extends ShownMessage>(
+  { moreColumns = [], pages, qosOf, selector = false, timeOf, ...table }: Props<Row>
+) => (
   <>
     <Table
       stacks
       {...table}
       rows={table.response.value?.messages}
       columns={[
+        selector,
         { title: c.time, cell: (row) => <Time at={timeOf(row)} /> },
         { title: c.topic, cell: (row) => row.topic },
         { title: texts.values.publish.payload, cell: (row) => <PayloadCell of={row} /> },
@@ -92,7 +99,8 @@ export const MessageTable = <Row extends ShownMessage>({ pages, qosOf, timeOf, .
           title: texts.values.publisher,
           kind: "minor",
           cell: (row) => row.publisher ? clientText({ id: row.publisher, tenant: row.tenant }) : "–"
-        }
+        },
+        ...moreColumns
       ]}
     />
     <Pager pages={pages} next={table.response.value?.next} />

@@ -30,7 +30,7 @@ const maxShown = 1024 * 1024
 /** A longer JSON text is not folded. */
 const maxFolded = 65_536
 
-export const save = (name: string, content: Bytes | string): void => {
+export const save = (name: string, content: Blob | Bytes | string): void => {
   const link = document.createElement("a")
   link.href = URL.createObjectURL(new Blob([content], { type: "application/octet-stream" }))
   link.download = name

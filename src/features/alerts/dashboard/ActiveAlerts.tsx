@@ -5,6 +5,7 @@ import { useState } from "preact/hooks"
 import { sumOf } from "../../../base/std/collections.ts"
 import { withLocalTimes } from "../../../dashboard/format/numbers.ts"
 import type { ManualSection } from "../../../dashboard/manualSections.ts"
+import { alertLinks } from "../../../dashboard/slots.ts"
 import { isOpen } from "../../../dashboard/state/api.ts"
 import { change } from "../../../dashboard/state/live.ts"
 import { type Part, partAbout } from "../../../dashboard/state/parts.ts"
@@ -231,6 +232,7 @@ const Actions = ({ of: group }: { readonly of: Group }) => {
       {!silenced && isOpen("alerts/silences", "POST") && (
         <Silence kind={kind} subject={isSingle ? subject : undefined} />
       )}
+      {alertLinks.fills.map((Link, index) => <Link key={index} of={group} />)}
     </>
   )
 }

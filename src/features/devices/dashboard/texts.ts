@@ -8,11 +8,6 @@ export const tagsIn = (text: string): ReadonlyArray<string> =>
   text.split(",").map((tag) => tag.trim()).filter((tag) => tag !== "")
 
 export const selectionTexts = {
-  column: "Selection",
-  page: "Select all on this page",
-  one: (name: string) => `Select ${name}`,
-  count: (devices: number) => `${numberText(devices)} selected`,
-  clear: "Clear",
   tag: (devices: number) => ({ verb: "Tag", title: `Tag ${counted(devices, "device")}` }),
   addTags: "Add tags",
   removeTags: "Remove tags",

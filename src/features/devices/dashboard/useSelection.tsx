@@ -1,16 +1,13 @@
 // Selects several devices in the list, to tag, watch, silence or remove them.
-// Invariant: a change of the filters ends the selection, so no action reaches a device that the user has filtered out.
-import type { ComponentChildren } from "preact"
-import { useLayoutEffect, useState } from "preact/hooks"
 import { textOf } from "../../../dashboard/forms/draft.ts"
 import { AddButton } from "../../../dashboard/forms/ListOrForm.tsx"
-import { ask, inPath, isOpen, mayChange, messageOf, withQuery } from "../../../dashboard/state/api.ts"
+import { ask, inPath, isOpen, messageOf, withQuery } from "../../../dashboard/state/api.ts"
 import { change } from "../../../dashboard/state/live.ts"
 import { clientText, keyOfClientRow } from "../../../dashboard/state/tenants.ts"
 import { Action, question } from "../../../dashboard/widgets/Dialog.tsx"
 import { Field, type Fields } from "../../../dashboard/widgets/Form.tsx"
-import type { Column } from "../../../dashboard/widgets/Table.tsx"
 import { Paragraph } from "../../../dashboard/widgets/Text.tsx"
+import { useCheckedRows } from "../../../dashboard/widgets/useCheckedRows.tsx"
 import { addSilence, TimeAndNote } from "../../alerts/dashboard/index.ts"
 import type { DeviceRow } from "../api.ts"
 import { Previews, warningsOf } from "./RemoveDevice.tsx"
@@ -105,56 +102,16 @@ const Actions = ({ deselect, rows }: ActionsProps) => {
       <Action manual={manual} words={t.remove(rows.length)} isDangerous run={removeAll}>
         <Previews of={rows.map((row) => ({ title: titleOf(row), path: () => pathOf(row, { dry_run: "true" }) }))} />
       </Action>
-      <button class="plain" onClick={() => deselect(rows)}>{t.clear}</button>
     </>
   )
 }
 
 /** Returns the column of check boxes and the bar of actions. A viewer gets neither. */
-export const useSelection = (
-  filters: string,
-  page: ReadonlyArray<DeviceRow> = []
-): { readonly column: Column<DeviceRow> | false; readonly bar: ComponentChildren } => {
-  const [selected, setSelected] = useState<ReadonlyMap<string, DeviceRow>>(new Map())
-  useLayoutEffect(() => setSelected(new Map()), [filters])
-  const mark = (rows: ReadonlyArray<DeviceRow>, isSelected: boolean) =>
-    setSelected((before) => {
-      const next = new Map(before)
-      for (const row of rows) {
-        if (isSelected) next.set(keyOfClientRow(row), row)
-        else next.delete(keyOfClientRow(row))
-      }
-      return next
-    })
-  const box = (label: string, rows: ReadonlyArray<DeviceRow>) => {
-    const count = rows.filter((row) => selected.has(keyOfClientRow(row))).length
-    return (
-      <input
-        type="checkbox"
-        aria-label={label}
-        checked={count === rows.length}
-        indeterminate={count > 0 && count < rows.length}
-        onChange={() => mark(rows, count < rows.length)}
-      />
-    )
-  }
-  return {
-    column: mayChange() && {
-      title: t.column,
-      kind: "selector",
-      head: (
-        <label>
-          {box(t.page, page)}
-          <span>{t.column}</span>
-        </label>
-      ),
-      cell: (row) => <label>{box(t.one(titleOf(row)), [row])}</label>
-    },
-    bar: selected.size > 0 && (
-      <div class="row selection" role="group" aria-label={t.column}>
-        <b role="status">{t.count(selected.size)}</b>
-        <Actions rows={[...selected.values()]} deselect={(rows) => mark(rows, false)} />
-      </div>
-    )
-  }
-}
+export const useSelection = (filters: string, page: ReadonlyArray<DeviceRow> = []) =>
+  useCheckedRows({
+    filters,
+    page,
+    keyOf: keyOfClientRow,
+    titleOf,
+    actions: (rows, deselect) => <Actions rows={rows} deselect={deselect} />
+  })

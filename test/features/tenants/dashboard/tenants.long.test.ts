@@ -99,7 +99,16 @@ describe("tenants in the dashboard", patient, () => {
     own.page.on("response", (response) => response.status() >= 400 && failed.push(response.url()))
     own.page.on("request", (one) => one.url().endsWith("/live") && one.postDataJSON().map((path) => asked.add(path)))
     const parts = await own.page.locator("nav .entries button").allTextContents()
-    assert.deepStrictEqual(parts, ["Alerts", "Devices", "Topics", "Streams", "Try it", "Usage", "Access"])
+    assert.deepStrictEqual(parts, [
+      "Alerts",
+      "Devices",
+      "Topics",
+      "Streams",
+      "Dead letters",
+      "Try it",
+      "Usage",
+      "Access"
+    ])
     const check = async (what: string) => {
       await own.page.locator("[aria-busy=true]").first().waitFor({ state: "detached" })
       assert.deepStrictEqual(await own.page.getByRole("alert").allTextContents(), [], what)

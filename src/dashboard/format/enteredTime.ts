@@ -1,0 +1,10 @@
+// Turns a time that a person has typed into the parameter of a request.
+
+/** The page shows local times, so a time without a zone is local. The broker reads all other forms, such as "1h". */
+export const enteredTime = (entry: string): string | undefined => {
+  const text = entry.trim()
+  const millis = /^\d{4}-\d\d-\d\d([ T][\d:.]+)?$/.test(text)
+    ? Date.parse(text.length === 10 ? `${text}T00:00` : text.replace(" ", "T"))
+    : NaN
+  return Number.isNaN(millis) ? text || undefined : String(millis)
+}
