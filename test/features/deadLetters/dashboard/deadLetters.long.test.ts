@@ -1,5 +1,6 @@
 // The page of dead letters in Chromium. With PICTURES=FOLDER it saves its views.
 import { afterAll, assert, beforeAll, beforeEach, describe, it } from "@effect/vitest"
+import { createServer } from "node:http"
 import { startBroker } from "../../../../scripts/dashboard/startBroker.ts"
 import { runInProcess } from "../../../cli/runInProcess.ts"
 import { openPage, patient } from "../../../dashboard/openPage.ts"
@@ -9,20 +10,30 @@ import { publishAll, receiver, sleeper, take } from "../support.ts"
 
 const password = "long enough"
 const hostile = "<img src=x onerror=alert(1)>"
-const settings = `authentication.links = ["users", "anonymous"]
+const settings = (sinkPort: number) =>
+  `authentication.links = ["users", "anonymous"]
 access.anonymous = "loopback"
-queue.capacity = 20`
+queue.capacity = 20
+sinks.web = { type = "http", url = "http://127.0.0.1:${sinkPort}/", batch_size = 1 }
+message_rules.copy = { sql = 'SELECT payload FROM "copied/#"', sink = "web" }`
 
 describe("dead letters in the dashboard", patient, () => {
   let browser, broker, ui
+  let sinkStatus = 400
+  const sink = createServer((request, response) =>
+    request.resume().on("end", () => response.writeHead(sinkStatus).end())
+  )
   beforeEach((context) => context.skip(chromiumMissing !== undefined, chromiumMissing))
   beforeAll(async () => {
     if (chromiumMissing !== undefined) return
     browser = await startBrowser()
-    broker = await startBroker(settings)
+    await new Promise((resolve) => sink.listen(0, "127.0.0.1", resolve))
+    broker = await startBroker(settings(sink.address().port))
     ui = await openPage(browser, broker.url, await broker.loginLink())
   }, patient.timeout)
-  afterAll(() => Promise.resolve(ui?.close()).finally(() => Promise.all([browser?.close(), broker?.stop()])))
+  afterAll(() =>
+    Promise.resolve(ui?.close()).finally(() => Promise.all([browser?.close(), broker?.stop(), sink.close()]))
+  )
 
   const node = { connect: async (version, options) => (await TestClient.open(broker.port, version)).connect(options) }
   /** The client misses these messages by a clean start, and is away again. */
@@ -188,6 +199,18 @@ describe("dead letters in the dashboard", patient, () => {
     await check("find")
     await ui.press("Dead letters", card.getByRole("row").filter({ hasText: "too large" }))
     await ui.sees("tiny/1", ui.details)
+  })
+
+  it("shows why a sink has refused a result, and resends it", async () => {
+    await publishAll(node, ["result"], { topic: "copied/1" })
+    await openEntry("copy")
+    await ui.sees(/400/, ui.details.locator("td[data-title=Error]"))
+    await check("result")
+    sinkStatus = 200
+    await ui.press("Resend all…")
+    await ui.confirm("Resend")
+    await ui.region("Dead letters").waitFor()
+    assert.strictEqual((await broker.api("GET", "dead-letters?receiver=copy")).total, 0)
   })
 
   it("shows a viewer the list without payloads and without buttons", async () => {
