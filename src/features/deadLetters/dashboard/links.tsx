@@ -6,7 +6,7 @@ import { ask, isOpen, withQuery } from "../../../dashboard/state/api.ts"
 import { useLive } from "../../../dashboard/state/live.ts"
 import { go } from "../../../dashboard/state/route.ts"
 import type { ClientName } from "../../../dashboard/state/tenants.ts"
-import { type AlertRow, othersInRow } from "../../../metrics/AlertRow.ts"
+import type { AlertRow, othersInRow } from "../../../metrics/AlertRow.ts"
 import type { EntryPage, ListedEntry } from "../api.ts"
 import { letterTexts as t } from "./texts.ts"
 
@@ -69,7 +69,7 @@ const subjectOfAlerts = ([{ client_id, kind, node, subject, tenant }, ...others]
   const reason = reasons.get(kind)
   if (others.length > 0) return { reason }
   if (client_id !== undefined) return { ...subjectOfClient({ id: client_id, tenant }), reason }
-  if (subject === node || subject === othersInRow) return { reason }
+  if (subject === node || subject === ("(others)" satisfies typeof othersInRow)) return { reason }
   // The alerts of sessions name a bridge or a message rule by its zone.
   return { receiver: /^(?:bridge|rule):([^:]+)/.exec(subject)?.[1] ?? subject, reason }
 }
