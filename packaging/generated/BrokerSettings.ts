@@ -1345,7 +1345,7 @@ export interface BrokerSettings {
       readonly ack_timeout?: string | 0 | undefined
       /** How often a QoS 1 job may be delivered without an acknowledgement, 0 to 1,000,000. 0 = no limit. Then it becomes a dead letter. */
       readonly max_deliveries?: number | undefined
-      /** Where jobs go that have failed too often, or that a member has rejected. The broker appends /GROUP/REASON/ATTEMPTS/ORIGINAL_TOPIC. Without a subscriber, the job stays in the group's queue and raises an alert. So does a job at max_deliveries if this is "". */
+      /** Where jobs go that have failed too often, or that a member has rejected. The broker appends /GROUP/REASON/ATTEMPTS/ORIGINAL_TOPIC. Without a subscriber, the job stays in the group's queue and raises an alert. If this is "", the job becomes one of the broker's own dead letters (docs/guides/dead-letters.md). */
       readonly dead_letter_topic?: string | undefined
     }> | undefined
   } | undefined
@@ -1487,6 +1487,13 @@ export interface BrokerSettings {
     readonly max_pending?: string | number | undefined
     /** Acknowledgements to or from one client that may wait for the store, 1 to 65,535 each way. At this number the broker stops reading from the client, and its keep alive does not expire (connections_held_total). */
     readonly max_held_answers?: number | undefined
+  } | undefined
+  /** The broker keeps the stored QoS 1 and 2 messages that it cannot deliver, so that you can send them again: `emqttd ctl dead-letters list` (docs/guides/dead-letters.md). */
+  readonly dead_letters?: {
+    /** How long the broker keeps a dead letter, "1s" to "3650d". "0s" = it keeps none. */
+    readonly retention?: string | 0 | undefined
+    /** The most that dead letters take in the store, "0B" to "1TiB"; "0B" = a quarter of what the store may use, or 2.5 GiB with PostgreSQL. Each worker has this much. Above it, the oldest letters of the largest owner are deleted. */
+    readonly max_size?: string | number | undefined
   } | undefined
   /** The node backs up the SQLite stores of all its workers on a schedule, and verifies each backup (docs/operate/backup.md). Backups contain payloads, password hashes and secrets. */
   readonly backup?: {
@@ -1693,12 +1700,5 @@ export interface BrokerSettings {
     readonly verified_topics?: ReadonlyArray<string> | undefined
     /** The bridges whose messages keep the sender that the remote broker has verified. Write "bridge:NAME" for a bridge of this broker, and the user name for a bridge that logs in here. Each of them can name any sender. */
     readonly trusted_bridges?: ReadonlyArray<string> | undefined
-  } | undefined
-  /** The broker keeps the stored QoS 1 and 2 messages that it cannot deliver, so that you can send them again: `emqttd ctl dead-letters list` (docs/guides/dead-letters.md). */
-  readonly dead_letters?: {
-    /** How long the broker keeps a dead letter, "1s" to "3650d". "0s" = it keeps none. */
-    readonly retention?: string | 0 | undefined
-    /** The most that dead letters take in the store, "0B" to "1TiB"; "0B" = a quarter of what the store may use, or 2.5 GiB with PostgreSQL. Each worker has this much. Above it, the oldest letters of the largest owner are deleted. */
-    readonly max_size?: string | number | undefined
   } | undefined
 }

@@ -359,7 +359,8 @@ describe("the queue", () => {
     await two.subscribe(jobs, 1)
     await two.expectNothing()
     expect(services().counters.deliveries_dropped_session_ended_total).toBe(3)
-    expect(await stored()).toEqual({ deliveries: 0, sessions: 1 })
+    expect([waiting(), services().counters.dead_letters_kept_total]).toEqual([0, 3])
+    expect(await stored()).toEqual({ deliveries: 3, sessions: 2 })
   })
 
   it("leaves nothing in the store when it is empty", async () => {

@@ -11,6 +11,7 @@ import type { Principal } from "../../src/manage/Principal.ts"
 import { ReasonCode } from "../../src/mqtt/ReasonCode.ts"
 import { storeFailure } from "../../src/store/Engine.ts"
 import { openMemory } from "../../src/store/MemoryEngine.ts"
+import { awaitBatch } from "../../src/store/whenCommitted.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import { engineWith } from "../support/engineWith.ts"
 
@@ -84,6 +85,9 @@ describe("publishMessages", () => {
 
   it("does not call a message refused that may still be delivered", async () => {
     await broker.start()
+    // A failed commit of the start would make the store refuse the first message too.
+    const { journal } = broker.broker.services
+    await Effect.runPromise(awaitBatch(journal, journal.barrier()))
     isFull = true
     const retained = async () => {
       const given = [readMessage({ topic: "r", payload: "x", qos: 1, retain: true })]

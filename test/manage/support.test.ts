@@ -50,11 +50,14 @@ describe("the diagnostics", () => {
     await client.ping()
   }
 
+  // On a busy machine, a warning about a slow actor may follow it.
+  const denialIn = ({ log }) => log.findLast(({ message }) => message === "message denied")
+
   it("have the last warnings, but name no client, user, address or topic", async () => {
     await cause()
     const { body } = await ask("GET", "diagnostics")
     const [node] = body.nodes
-    expect(node.log.at(-1)).toMatchObject({ level: "warning", message: "message denied" })
+    expect(denialIn(node)).toMatchObject({ level: "warning" })
     expect(node.counters.messages_denied_total).toBe(1)
     expect(node.tree.children.length).toBeGreaterThan(5)
     expect(node.settings.length).toBeGreaterThan(100)
@@ -65,7 +68,7 @@ describe("the diagnostics", () => {
   it("have the names if the administrator asks for them", async () => {
     await cause()
     const { body } = await ask("GET", "diagnostics?names=true")
-    expect(body.nodes[0].log.at(-1).fields).toMatchObject({ client_id: "secret-client", topic: "$SYS/secret-topic" })
+    expect(denialIn(body.nodes[0]).fields).toMatchObject({ client_id: "secret-client", topic: "$SYS/secret-topic" })
   })
 })
 

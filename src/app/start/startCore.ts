@@ -231,6 +231,7 @@ const makeServices = (
   }, settings.delayed)
   const rewriter = new TopicRewriter({ direct, delayed, topics, clock: scheduler.clock, counters, log }, settings)
   const nodeLimits = nodeLimitsOf(settings)
+  const presence = { router: made.router, publish: rewriter.publish, scheduler, counters, qos: sys.presenceQoS }
   return {
     ...made,
     publish: rewriter.publish,
@@ -272,16 +273,7 @@ const makeServices = (
     digestBudget: new DigestBudget(counters),
     pendingEnds: new PendingEnds(scheduler, made.wheel),
     clientHooks: { connecting: null, subscribing: null },
-    presence: sys.presence
-      ? new ClientPresence({
-        router: made.router,
-        publish: rewriter.publish,
-        scheduler,
-        counters,
-        prefix: nodePrefix(node.name),
-        qos: sys.presenceQoS
-      })
-      : null
+    presence: sys.presence ? new ClientPresence({ ...presence, prefix: nodePrefix(node.name) }) : null
   }
 }
 

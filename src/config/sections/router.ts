@@ -51,7 +51,7 @@ const policyFields = {
   deadLetterTopic: setting("dead_letter_topic", "Dead-letter topic", mqttText, "")`
     Where jobs go that have failed too often, or that a member has rejected. The broker appends
     /GROUP/REASON/ATTEMPTS/ORIGINAL_TOPIC. Without a subscriber, the job stays in the group's queue and raises an alert.
-    So does a job at max_deliveries if this is "".`
+    If this is "", the job becomes one of the broker's own dead letters (docs/guides/dead-letters.md).`
 }
 
 export type GroupPolicy = ValuesOf<typeof policyFields>

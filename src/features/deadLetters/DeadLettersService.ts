@@ -1,7 +1,6 @@
 // The dead letters of a node, for its API and its part of the cluster.
 import { Context, type Effect } from "effect"
 import type { Redelivery, RedeliveryRequest } from "../../broker/session/redeliver.ts"
-import type { SetOnce } from "../../base/std/hooks.ts"
 import type { DeadLetters } from "./DeadLetters.ts"
 
 export interface OtherNodes {
@@ -12,5 +11,6 @@ export interface OtherNodes {
 
 export class DeadLettersService extends Context.Service<DeadLettersService, {
   readonly letters: DeadLetters
-  readonly others: SetOnce<OtherNodes>
+  /** Set in a cluster, before the first link is up. */
+  others?: OtherNodes
 }>()("emqttd/DeadLetters") {}

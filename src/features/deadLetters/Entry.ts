@@ -7,6 +7,7 @@ import { storedSizeOf } from "../../broker/session/outgoing/queueCapacity.ts"
 import { tenantOfSession } from "../../config/sessionIds.ts"
 import type { TenantKey } from "../../config/tenantNames.ts"
 import { parseOwner, tenantOfOwner } from "../../metrics/ledger/Owner.ts"
+import type { DeliveryRow } from "../../store/Engine.ts"
 
 export interface Part {
   readonly entry: Entry
@@ -47,6 +48,10 @@ export const keyOf = (addressee: Addressee, reason: string, at: number): string 
 /** The same letters have the same id after a restart, and another one on another node. */
 export const idOf = (node: string, key: string): string =>
   `d-${createHash("sha256").update(`${node} ${key}`).digest().readUIntBE(0, 6).toString(36).padStart(10, "0")}`
+
+/** The id of a letter within its entry. */
+export const letterId = ({ sequence, session }: Pick<DeliveryRow, "sequence" | "session">): string =>
+  `${session.toString(36)}-${sequence.toString(36)}`
 
 export class Entry {
   readonly id: string

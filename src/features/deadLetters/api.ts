@@ -7,6 +7,7 @@ import { Invalid, NotFound, Refused } from "../../manage/errors.ts"
 import { nodeField, pageFields, pageQuery, paging, tenantOfRow, tenantQuery } from "../../manage/pages.ts"
 import { aboutDeletion, deletionQuery, preview } from "../../manage/preview/schemas.ts"
 import { QueuedMessage } from "../../manage/queues/api.ts"
+import { stayCauses } from "./stayCauses.ts"
 
 export const ListedEntry = Schema.Struct({
   /** It changes when the letters move to another node. */
@@ -56,10 +57,6 @@ export const LetterPage = Schema.Struct({
   messages: Schema.Array(ShownLetter),
   next
 })
-
-/** Why letters stay. texts.ts explains each cause. */
-export const stayCauses = ["no_session", "other_user", "denied", "qos_0", "expired", "in_doubt"] as const
-export type StayCause = (typeof stayCauses)[number]
 
 export const Resent = Schema.Struct({
   dry_run: Schema.Boolean,

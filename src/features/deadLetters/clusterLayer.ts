@@ -1,20 +1,25 @@
 // Brings dead letters to another node: to their receiver there, or into its store when this node leaves.
 import { Effect, Layer } from "effect"
 import { Buffer } from "node:buffer"
+import { readRoundedJson } from "../../base/platform/json/readJson.ts"
 import type { Addressee } from "../../broker/session/giveUp.ts"
-import { redeliver, type Redelivery } from "../../broker/session/redeliver.ts"
+import { redeliver, type Redelivery, type RedeliveryRequest } from "../../broker/session/redeliver.ts"
 import { type Codec, requestKind } from "../../cluster/requests/RequestKind.ts"
 import { readPending, writePending } from "../../cluster/sessions/sessionFrames.ts"
+import type { ClusteredNode } from "../../manage/cluster/ClusteredNode.ts"
 import { refuse } from "../../manage/errors.ts"
 import { addHooks, ownCluster } from "../../manage/feature/Extension.ts"
 import { parts } from "../../manage/feature/parts.ts"
+import type { Parts } from "../../manage/server/NodeParts.ts"
 import { DeliveryState, type StoredDelivery } from "../../store/Engine.ts"
 import { RecordReader } from "../../store/records/RecordReader.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
 import { rowReaders, rowWriters } from "../../store/records/rows.ts"
+import type { HandOver } from "../../store/StoredState.ts"
 import { messageOf } from "../../store/storedMessage.ts"
 import { whenCommitted } from "../../store/whenCommitted.ts"
-import { DeadLettersService } from "./DeadLettersService.ts"
+import type { DeadLetters } from "./DeadLetters.ts"
+import { DeadLettersService, type OtherNodes } from "./DeadLettersService.ts"
 import { type Entry, type Part, start } from "./Entry.ts"
 import { markAsSent } from "./resend.ts"
 import { exclusively, isDoubtful, type Letter, walk } from "./walk.ts"
@@ -40,43 +45,44 @@ const withRows = <Request extends Rows>(now: () => number): Codec<Request> => ({
   },
   read: (bytes) => {
     const from = new RecordReader(bytes)
-    const head = JSON.parse(Buffer.from(from.largeData()).toString())
+    const head = readRoundedJson(Buffer.from(from.largeData()).toString()) as Request
     const [ahead, rows] = [now() - from.float64(), [] as Array<StoredDelivery>]
     while (!from.atEnd) rows.push(readPending(from, ahead, rowReaders))
     return { ...head, rows }
   }
 })
 
-export const layer = Layer.effectDiscard(Effect.gen(function* () {
-  const { lifecycle, links, requests } = yield* ownCluster
-  const node = yield* parts("extensions", "journal", "scheduler", "sessions", "topics")
-  const { journal, scheduler, sessions, topics } = node
-  const service = node.extensions.get(DeadLettersService)
-  if (service === undefined) return
-  const { letters, others } = service
-  const now = () => scheduler.now
-  const committed = () => new Promise<void>((resolve) => whenCommitted(journal, journal.barrier(), resolve))
+type Needs = Parts<"journal" | "scheduler" | "sessions" | "topics">
 
-  /** Both responses come when the store has the change. */
-  const resent = requestKind<Rows & { readonly isDryRun: boolean }, ReadonlyArray<Redelivery>>("resend dead letters", {
-    request: withRows(now)
+/** Both kinds of request get their response when the store has the change. */
+const committed = ({ journal }: Needs) =>
+  new Promise<void>((resolve) => whenCommitted(journal, journal.barrier(), resolve))
+
+const serveResends = (node: Needs, { links, requests }: ClusteredNode): OtherNodes => {
+  const { journal, scheduler, sessions } = node
+  const resent = requestKind<RedeliveryRequest, ReadonlyArray<Redelivery>>("resend dead letters", {
+    request: withRows(() => scheduler.now)
   })
-  const moved = requestKind<Moved, boolean>("move dead letters", { request: withRows(now), limitMillis: 30_000 })
-
   requests.serve(resent, async (request) => {
     if (journal.failing !== null) return request.rows.map(() => "busy")
     const outcomes = await new Promise<ReadonlyArray<Redelivery>>((resolve) => redeliver(sessions, request, resolve))
-    if (!request.isDryRun) await committed()
+    if (!request.isDryRun) await committed(node)
     return outcomes
   })
-  others.set({
+  return {
     names: () => [...links.peers.keys()],
     redeliver: (peer, request) =>
       Effect.promise(async () => {
         const result = await requests.ask(resent, peer, request, request.isDryRun ? { limitMillis: 2_000 } : {})
         return "response" in result ? result.response : undefined
       })
-  })
+  }
+}
+
+const serveMoves = (node: Needs, { lifecycle, requests }: ClusteredNode, letters: DeadLetters): HandOver => {
+  const { journal, scheduler, topics } = node
+  const now = () => scheduler.now
+  const moved = requestKind<Moved, boolean>("move dead letters", { request: withRows(now), limitMillis: 30_000 })
 
   /** The last part that each peer has sent. */
   const arriving = new Map<string, { readonly source: string; readonly part: Part }>()
@@ -91,7 +97,7 @@ export const layer = Layer.effectDiscard(Effect.gen(function* () {
       letters.append(part, { ...row, message, isDoubtful: row.state !== DeliveryState.Queued })
     }
     letters.keepLimits()
-    await committed()
+    await committed(node)
     return true
   })
 
@@ -124,19 +130,24 @@ export const layer = Layer.effectDiscard(Effect.gen(function* () {
       )
     )
 
-  yield* addHooks({
-    handOvers: {
-      dead_letters: {
-        held: () => Math.max(letters.messages, letters.parts.size),
-        move: Effect.fnUntraced(function* (receivers) {
-          letters.dropExpired()
-          for (const [index, entry] of [...letters.entries.values()].entries()) {
-            const names = receivers()
-            const inTurn = names.map((_, offset) => names[(index + offset) % names.length] ?? "")
-            if (inTurn.length > 0) yield* Effect.firstSuccessOf(inTurn.map((name) => moveEntry(entry, name)))
-          }
-        })
+  return {
+    held: () => Math.max(letters.messages, letters.parts.size),
+    move: Effect.fnUntraced(function* (receivers) {
+      letters.dropExpired()
+      for (const [index, entry] of [...letters.entries.values()].entries()) {
+        const names = receivers()
+        const inTurn = names.map((_, offset) => names[(index + offset) % names.length] ?? "")
+        if (inTurn.length > 0) yield* Effect.firstSuccessOf(inTurn.map((name) => moveEntry(entry, name)))
       }
-    }
-  })
+    })
+  }
+}
+
+export const layer = Layer.effectDiscard(Effect.gen(function* () {
+  const cluster = yield* ownCluster
+  const node = yield* parts("extensions", "journal", "scheduler", "sessions", "topics")
+  const service = node.extensions.get(DeadLettersService)
+  if (service === undefined) return
+  service.others = serveResends(node, cluster)
+  yield* addHooks({ handOvers: { dead_letters: serveMoves(node, cluster, service.letters) } })
 }))

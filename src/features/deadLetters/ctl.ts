@@ -18,6 +18,9 @@ import { ask, askForPage, inHelp, print } from "../../manage/ctl/subcommand.ts"
 import { asksPerson, previewFlags, withPreview } from "../../manage/preview/ctl.ts"
 import { payloadText } from "../../manage/queues/ctl.ts"
 import type { Discarded, LetterPage, ReadQuery, ResendQuery, Resent } from "./api.ts"
+import { exportedLines, exportQuery } from "./exportedLines.ts"
+import { requireTimes } from "./requireTimes.ts"
+import { findCommand } from "./search/ctl.ts"
 import { addDiscarded, addResent, reasonText, stayLines } from "./texts.ts"
 
 const list = Command.make("list", {
@@ -29,13 +32,16 @@ const list = Command.make("list", {
   ...listFlags,
   sort: sortFlag(["since", "receiver", "messages"])
 }, (query) =>
-  askForPage((api) => api.deadLetters.list({ query }), {
-    field: "dead_letters",
-    noun: "entries",
-    tenantAfter: 2,
-    headings: ["ID", "RECEIVER", "REASON", "MESSAGES", "SINCE"],
-    cells: (one) => [one.id, plain(one.receiver), reasonText(one.reason), String(one.messages), timeText(one.since)]
-  })).pipe(Command.withDescription("List the dead letters by receiver and reason, the oldest first"))
+  Effect.andThen(
+    requireTimes(query),
+    askForPage((api) => api.deadLetters.list({ query }), {
+      field: "dead_letters",
+      noun: "entries",
+      tenantAfter: 2,
+      headings: ["ID", "RECEIVER", "REASON", "MESSAGES", "SINCE"],
+      cells: (one) => [one.id, plain(one.receiver), reasonText(one.reason), String(one.messages), timeText(one.since)]
+    })
+  )).pipe(Command.withDescription("List the dead letters by receiver and reason, the oldest first"))
 
 const selectionFlags = {
   id: namedArgument("id", "The id from the list"),
@@ -47,7 +53,16 @@ const read = (id: string, query: ReadQuery) => ask((api) => api.deadLetters.mess
 
 const pageLines = ({ entry, messages, next }: LetterPage): ReadonlyArray<string> => [
   ...aligned([
-    ["ID", "RECEIVED", "TOPIC", "QOS", "STATE", "SIZE", "PAYLOAD"],
+    [
+      "ID",
+      "RECEIVED",
+      "TOPIC",
+      "QOS",
+      "STATE",
+      "SIZE",
+      "PAYLOAD",
+      ...messages[0]?.error === undefined ? [] : ["ERROR"]
+    ],
     ...messages.map((message) => [
       message.id,
       timeText(message.received_at),
@@ -55,7 +70,8 @@ const pageLines = ({ entry, messages, next }: LetterPage): ReadonlyArray<string>
       String(message.qos),
       message.is_expired ? "expired" : message.in_doubt ? "in doubt" : "-",
       bytesText(message.payload_bytes),
-      payloadText(message)
+      payloadText(message),
+      ...message.error === undefined ? [] : [plain(message.error)]
     ])
   ]),
   `${messages.length} of ${counted(entry.messages, "message")}`,
@@ -85,15 +101,9 @@ const exportLetters = Command.make(
   Effect.fnUntraced(function* ({ id, ...query }) {
     let after: string | null | undefined
     do {
-      const { entry: { reason, receiver }, messages, next } = yield* read(id, {
-        ...query,
-        limit: 1_000,
-        whole: "true",
-        after: after ?? undefined
-      })
-      const lines = messages.map((message) => JSON.stringify({ receiver, reason, ...message }))
-      if (lines.length > 0) yield* Console.log(lines.join("\n"))
-      after = next
+      const page: LetterPage = yield* read(id, { ...query, ...exportQuery, after: after ?? undefined })
+      if (page.messages.length > 0) yield* Console.log(exportedLines(page).join("\n"))
+      after = page.next
     } while (after !== null)
   })
 ).pipe(
@@ -182,6 +192,6 @@ const discard = Command.make(
 
 export const deadLettersCommand = Command.make("dead-letters").pipe(
   Command.withDescription("List, export, resend and discard the messages that the broker has given up"),
-  Command.withSubcommands([list, show, exportLetters, resend, discard]),
+  Command.withSubcommands([list, findCommand, show, exportLetters, resend, discard]),
   inHelp("Messages", 2.7)
 )

@@ -2,12 +2,12 @@
 import { Effect } from "effect"
 import { sumOf } from "../../base/std/collections.ts"
 import { hasExpired } from "../../broker/session/doubt/heldMessages.ts"
-import { kindOf, shownId } from "../../config/sessionIds.ts"
+import { shownId } from "../../config/sessionIds.ts"
 import { Invalid, NotFound } from "../../manage/errors.ts"
 import { shownMessage } from "../../manage/messages/shownMessage.ts"
 import { deletionOf } from "../../manage/preview/asOf.ts"
 import { reservedTopics } from "../../manage/reservedTopics.ts"
-import { ownScope, type Scope, scopeOf, tenantField } from "../../manage/Scope.ts"
+import { ownScope, type Scope, scopeOf } from "../../manage/Scope.ts"
 import { changedNothing, commitChange, type Handlers, orNotFound } from "../../manage/server/Handlers.ts"
 import type { Parts } from "../../manage/server/NodeParts.ts"
 import { pageResponse } from "../../manage/server/pageResponse.ts"
@@ -17,9 +17,10 @@ import { messageOf } from "../../store/storedMessage.ts"
 import type { DeadLettersApi, DiscardQuery, ListedEntry, ReadQuery, ResendQuery, ShownLetter } from "./api.ts"
 import type { DeadLetters } from "./DeadLetters.ts"
 import { DeadLettersService } from "./DeadLettersService.ts"
-import { comparePlaces, endOf, type Entry, type Place, start } from "./Entry.ts"
+import { comparePlaces, endOf, type Entry, letterId, type Place, start } from "./Entry.ts"
 import { resend } from "./resend.ts"
 import { discardSetAside, findSetAside, readSetAside, resendSetAside, setAsideRows } from "./setAside.ts"
+import { shownReceiver } from "./shownReceiver.ts"
 import { type Span, spanOf } from "./spanOf.ts"
 import { noneStayed, orderNote } from "./texts.ts"
 import { exclusively, isDoubtful, type Letter, walk } from "./walk.ts"
@@ -110,23 +111,12 @@ function* rowsOf(node: Needs, letters: DeadLetters, scope: Scope, span: Span): I
   }
 }
 
-const receiverOf = (
-  scope: Scope,
-  { addressee: { isGroup, receiver } }: Entry
-): Pick<ListedEntry, "kind" | "receiver"> => {
-  if (isGroup === true) return { kind: "group", receiver: scope.shownFilter(receiver) }
-  const kind = kindOf(receiver)
-  if (kind === "client") return { kind, receiver: shownId(receiver) }
-  return { kind: kind === "rule" ? "message_rule" : kind, receiver: receiver.split(":")[1] ?? "" }
-}
-
 const listed = (letters: DeadLetters, scope: Scope, entry: Entry): ListedEntry => {
   const { toSystemTime } = letters.node.scheduler.clock
   const { addressee: { userName = null }, bytes, id, messages, reason, since, tenant } = entry
   return {
     id,
-    ...receiverOf(scope, entry),
-    ...!scope.isConfined && tenantField(tenant),
+    ...shownReceiver(scope, entry.addressee, tenant),
     user_name: userName && (scope.isConfined ? scope.unqualified(userName) : userName) || null,
     reason,
     messages,
@@ -137,10 +127,6 @@ const listed = (letters: DeadLetters, scope: Scope, entry: Entry): ListedEntry =
 }
 
 // --- selections and cursors --------------------------------------------------------------------------------------------
-
-const placesText = (places: ReadonlyArray<number>): string => places.map((one) => one.toString(36)).join("-")
-
-const letterId = ({ part, sequence }: Letter): string => placesText([part.number, sequence])
 
 /** A cursor has the end of its walk too. */
 const rangeOf = Effect.fnUntraced(function* ({ entry }: Found, cursor: string | undefined) {
@@ -156,7 +142,8 @@ const rangeOf = Effect.fnUntraced(function* ({ entry }: Found, cursor: string | 
 
 const placeIn = ([at = 0, number = 0, sequence = 0]: ReadonlyArray<number>): Place => [at, number, sequence]
 
-const cursorOf = (next: Place | null, until: Place): string | null => next && placesText([...next, ...until])
+const cursorOf = (next: Place | null, until: Place): string | null =>
+  next && [...next, ...until].map((one) => one.toString(36)).join("-")
 
 /** Returns the message of each letter that the request selects. */
 const selector = Effect.fnUntraced(

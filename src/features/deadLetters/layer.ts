@@ -1,7 +1,6 @@
 // Keeps the dead letters of a node. It runs before the sessions are restored, because their rows bring the stored
 // letters, and because sessions may end at once.
 import { Context, Effect, FiberHandle, Layer } from "effect"
-import { SetOnce } from "../../base/std/hooks.ts"
 import { shownClient, shownId } from "../../config/sessionIds.ts"
 import { decide } from "../../manage/feature/Deciders.ts"
 import { addHooks } from "../../manage/feature/Extension.ts"
@@ -12,7 +11,7 @@ import { gauge } from "../../metrics/Family.ts"
 import { parseSharedFilter } from "../../mqtt/Topic.ts"
 import { damageInQueues } from "../../store/StoredState.ts"
 import { DeadLetters } from "./DeadLetters.ts"
-import { DeadLettersService, type OtherNodes } from "./DeadLettersService.ts"
+import { DeadLettersService } from "./DeadLettersService.ts"
 import type { Part } from "./Entry.ts"
 import { keepSize } from "./keepSize.ts"
 
@@ -99,5 +98,5 @@ export const layer = Layer.effectContext(Effect.gen(function* () {
         if (sweep.deletes) letters.remove([part])
       })
   })
-  return Context.make(DeadLettersService, { letters, others: new SetOnce<OtherNodes>() })
+  return Context.make(DeadLettersService, { letters })
 }))

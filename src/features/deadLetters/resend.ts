@@ -35,7 +35,7 @@ export const markAsSent = Effect.fnUntraced(function* (letters: DeadLetters, pag
 /** Returns the outcome of each letter of the page. */
 export const resend = Effect.fnUntraced(
   function* (
-    { letters, others: { value: others } }: DeadLettersService["Service"],
+    { letters, others }: DeadLettersService["Service"],
     { sessions }: Parts<"sessions">,
     { isDryRun, page, part }: { readonly page: ReadonlyArray<Letter>; readonly part: Part; readonly isDryRun: boolean }
   ) {

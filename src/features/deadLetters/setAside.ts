@@ -2,7 +2,6 @@
 // They stay with their features, under the limits of these. They belong to no tenant, so only the operator has them.
 import { Effect } from "effect"
 import { Buffer } from "node:buffer"
-import { counted } from "../../base/std/text.ts"
 import { Invalid } from "../../manage/errors.ts"
 import type { SetAside, SetAsideMessage } from "../../manage/feature/SetAside.ts"
 import { payloadFields, shownPayload } from "../../manage/messages/messageFields.ts"
@@ -70,7 +69,7 @@ const select = Effect.fnUntraced(function* ({ messages: all }: SetAsideEntry, { 
 })
 
 const shownLetter = (message: SetAsideMessage, isWhole: boolean): ShownLetter => {
-  const [{ at, error, id, publisher, topic }, payload] = [message, Buffer.from(message.json())]
+  const [{ at, error, id, publisher, topic }, payload] = [message, Buffer.from(message.content())]
   return {
     id,
     qos: 1,
@@ -119,11 +118,8 @@ export const resendSetAside = Effect.fnUntraced(function* (node: Needs, entry: S
   yield* isDryRun || resent === 0
     ? changedNothing
     : commitChange(node, "dead letters resent", auditFields(entry, query, resent))
-  const notes = [
-    ...resent === 0 ? [] : [orderNote],
-    ...resent === ids.size ? [] : [`${counted(ids.size - resent, "letter")} not sent, because ${list.staysBecause}`]
-  ]
-  return { dry_run: isDryRun, resent, stayed: noneStayed(), is_busy: false, notes, next: null }
+  const stayed = { ...noneStayed(), not_taken: ids.size - resent }
+  return { dry_run: isDryRun, resent, stayed, is_busy: false, notes: resent === 0 ? [] : [orderNote], next: null }
 })
 
 export const discardSetAside = Effect.fnUntraced(function* (node: Needs, entry: SetAsideEntry, query: DiscardQuery) {

@@ -26,5 +26,5 @@ declare module "../../config/Settings.ts" {
 }
 
 export const settings: SettingsDeclaration = {
-  tables: () => ({ dead_letters: { ...dead_letters, category: "Operation" } })
+  tables: () => ({ dead_letters: { ...dead_letters, category: "Operation", place: ["store", 5] } })
 }

@@ -1,20 +1,12 @@
 // The words for dead letters, which the API, `emqttd ctl` and the dashboard share. Pure.
 import { counted } from "../../base/std/text.ts"
 import { jointPreview } from "../../manage/preview/Preview.ts"
-import { type Discarded, type Resent, type StayCause, stayCauses } from "./api.ts"
+import type { Discarded, Resent } from "./api.ts"
+import { type StayCause, stayCauses, stayTexts } from "./stayCauses.ts"
 
 export const reasonText = (reason: string): string => reason.replaceAll("_", " ")
 
 export const orderNote = "The letters keep their order, but arrive after the newer messages of the receiver."
-
-const stayTexts: Readonly<Record<StayCause, string>> = {
-  no_session: "the receiver has no persistent session, or the group has no member",
-  other_user: "another user has the session now",
-  denied: "the access rules deny the topic to the receiver, or its rights are not known until it connects",
-  qos_0: "the receiver now subscribes with QoS 0",
-  expired: "the Message Expiry Interval or the max_age of the bridge has passed",
-  in_doubt: "the receiver may have got a message with QoS 2 already"
-}
 
 export const stayLines = ({ stayed }: Pick<Resent, "stayed">): ReadonlyArray<string> =>
   stayCauses.flatMap((cause) =>

@@ -47,7 +47,7 @@ export class DeadLetters {
   contentOf(rule: string, jsonOf: (refused: RefusedResult) => string): Pick<SetAside, "bytes" | "messages"> {
     const messageOf = (refused: RefusedResult) => {
       const { at, reason: error, result: { clientId, id, topic } } = refused
-      return { id, at, error, topic, publisher: clientId, json: () => jsonOf(refused) }
+      return { id, at, error, topic, publisher: clientId, content: () => jsonOf(refused) }
     }
     return { bytes: this.bytesByRule.get(rule) ?? 0, messages: () => this.of(rule).map(messageOf) }
   }

@@ -536,7 +536,6 @@ export class MessageRules {
       name,
       ...this.deadLetters.contentOf(name, ({ result }) => fieldsJson(result)),
       retry: (ids, isDryRun) => Effect.sync(() => this.retry(name, ids, isDryRun) ?? 0),
-      staysBecause: "the message rule is not running",
       discard: (ids) => {
         for (const id of ids) this.deadLetters.remove(name, id)
         tally.discarded += ids.size

@@ -9,8 +9,8 @@ export interface SetAsideMessage {
   readonly error: string
   readonly topic: string
   readonly publisher: string
-  /** Its content as JSON. */
-  json(): string
+  /** As JSON. */
+  content(): string
 }
 
 /** What one message rule or Kafka source has set aside, at one moment. */
@@ -22,7 +22,5 @@ export interface SetAside {
   messages(): ReadonlyArray<SetAsideMessage>
   /** Returns the number of messages that have left the list. A dry run returns the number that it would try. */
   retry(ids: ReadonlySet<string>, isDryRun: boolean): Effect.Effect<number>
-  /** Why a message may stay after a retry. It continues "…, because". */
-  readonly staysBecause: string
   discard(ids: ReadonlySet<string>): void
 }

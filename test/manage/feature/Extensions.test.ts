@@ -153,7 +153,7 @@ it("each node builds its own service, from the parts that the layer names", asyn
 })
 
 // Receipts need no setting: any publisher can ask for one.
-it("a broker with default settings loads only the history of alerts, the list of devices and receipts", async () => {
+it("a broker with default settings loads only the history of alerts, the list of devices, receipts and dead letters", async () => {
   const inner = await startInnerBrokerWithoutStore()
   onTestFinished(() => inner.stop())
   const loaded = inner.broker.extensions.all.filter(({ hooks }) => hooks !== undefined)
@@ -161,7 +161,8 @@ it("a broker with default settings loads only the history of alerts, the list of
     "stream",
     "history of alerts",
     "device",
-    "receipt"
+    "receipt",
+    "dead letter"
   ])
 })
 

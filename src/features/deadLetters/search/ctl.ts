@@ -4,9 +4,9 @@ import { Command } from "effect/cli"
 import { counted } from "../../../base/std/text.ts"
 import { listFlags, namedArgument, numberFlag, onlyTenant, textFlag } from "../../../base/terminal/flags.ts"
 import { aligned, bytesText, plain, timeText } from "../../../base/terminal/render.ts"
-import { parseTime } from "../../../broker/stream/streamFilter.ts"
 import { ask, nodeClient, print, wrongUsage } from "../../../manage/ctl/subcommand.ts"
 import { validateTopicFilter } from "../../../mqtt/Topic.ts"
+import { requireTimes } from "../requireTimes.ts"
 import { reasonText } from "../texts.ts"
 import type { FoundMessage, SearchPage } from "./api.ts"
 import { addPage, emptyPage } from "./sumOfPages.ts"
@@ -60,11 +60,7 @@ export const findCommand = Command.make(
       return yield* wrongUsage(`${JSON.stringify(query.filter)} is not a topic filter`)
     }
     if (limit < 1 || limit > maxLimit) return yield* wrongUsage("--limit: expected a number from 1 to 1,000")
-    for (const name of ["since", "until"] as const) {
-      const text = query[name]
-      if (text === undefined || parseTime(text, 0) !== undefined) continue
-      return yield* wrongUsage(`--${name}: expected an age such as 1h or an ISO time, not ${JSON.stringify(text)}`)
-    }
+    yield* requireTimes(query)
     let sum = emptyPage
     do {
       const rest = { ...query, limit: limit - sum.messages.length, after: sum.next ?? query.after }

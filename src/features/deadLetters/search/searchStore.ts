@@ -3,19 +3,19 @@
 import { Effect } from "effect"
 import { hasExpired } from "../../../broker/session/doubt/heldMessages.ts"
 import { groupOfRow } from "../../../broker/session/groups/SubQueue.ts"
-import { kindOf, sessionIdOfRow, shownId, tenantOfSession } from "../../../config/sessionIds.ts"
-import type { TenantKey } from "../../../config/tenantNames.ts"
+import { sessionIdOfRow, tenantOfSession } from "../../../config/sessionIds.ts"
 import { refuse } from "../../../manage/errors.ts"
 import { seesQueue } from "../../../manage/queues/groupOwnership.ts"
 import { reservedTopics } from "../../../manage/reservedTopics.ts"
-import { type Scope, tenantField } from "../../../manage/Scope.ts"
+import type { Scope } from "../../../manage/Scope.ts"
 import { type Parts, selectInSlices } from "../../../manage/server/NodeParts.ts"
 import { matches } from "../../../mqtt/Topic.ts"
 import { DeliveryState, type Engine, hasMore, type SessionRow, type StoredDelivery } from "../../../store/Engine.ts"
 import { readableMessage } from "../../../store/storedMessage.ts"
 import { awaitBatch } from "../../../store/whenCommitted.ts"
 import { DeadLettersService } from "../DeadLettersService.ts"
-import type { Entry } from "../Entry.ts"
+import { type Entry, letterId } from "../Entry.ts"
+import { type ShownReceiver, shownReceiver } from "../shownReceiver.ts"
 import type { Span } from "../spanOf.ts"
 import type { FoundMessage } from "./api.ts"
 
@@ -30,24 +30,14 @@ export interface StoreSearch extends Span {
   readonly from: readonly [session: number, sequence: number]
 }
 
-type InQueue = Extract<FoundMessage, { place: "queue" }>
-
 interface Holder {
-  readonly receiver: Pick<InQueue, "kind" | "receiver" | "tenant">
+  readonly receiver: ShownReceiver
   readonly entry?: Entry
 }
 
 const pageSize = 256
 const walkMillis = 300
 const readSeconds = 5
-
-const receiverOf = (scope: Scope, id: string, isGroup: boolean, tenant: TenantKey | undefined): Holder["receiver"] => {
-  const shown = scope.isConfined ? {} : tenantField(tenant)
-  if (isGroup) return { kind: "group", receiver: scope.shownFilter(id), ...shown }
-  const kind = kindOf(id)
-  if (kind === "client") return { kind, receiver: shownId(id), ...shown }
-  return { kind: kind === "rule" ? "message_rule" : kind, receiver: id.split(":")[1] ?? "" }
-}
 
 /** Undefined if the row is outside the scope, or its letters are gone. */
 const holderOf = (
@@ -61,17 +51,17 @@ const holderOf = (
     if (entry === undefined || !scope.includes(entry.tenant)) return undefined
     return {
       entry,
-      receiver: receiverOf(scope, entry.addressee.receiver, entry.addressee.isGroup === true, entry.tenant)
+      receiver: shownReceiver(scope, entry.addressee, entry.tenant)
     }
   }
   const key = groupOfRow(row)
   if (key === undefined) {
     const id = sessionIdOfRow(row)
-    return scope.has(id) ? { receiver: receiverOf(scope, id, false, tenantOfSession(id)) } : undefined
+    return scope.has(id) ? { receiver: shownReceiver(scope, { receiver: id }, tenantOfSession(id)) } : undefined
   }
   const queue = groups.get(key)
   const isSeen = scope.tenant === undefined || (queue !== undefined && scope.hasFilter(key) && seesQueue(scope, queue))
-  return isSeen ? { receiver: receiverOf(scope, key, true, undefined) } : undefined
+  return isSeen ? { receiver: shownReceiver(scope, { receiver: key, isGroup: true }) } : undefined
 }
 
 /** Returns a function that makes the row of a delivery, if that matches. */
@@ -84,6 +74,7 @@ const matcher = (node: StoreNeeds, { filter, publisher: wanted, scope, since, un
     // After its PUBREC, a client has the message.
     if (state === DeliveryState.AwaitingPubcomp || stored.receivedAt < since || stored.receivedAt > until) return
     const { publisher } = scope.publisher(stored.publisher)
+    // The queue reports a damaged message when it gets there.
     const message = publisher === (wanted ?? publisher) ? readableMessage(stored, node.topics, () => {}) : undefined
     if (message === undefined || isReserved(message.topic)) return
     const topic = scope.shownTopic(message.topic)
@@ -91,7 +82,7 @@ const matcher = (node: StoreNeeds, { filter, publisher: wanted, scope, since, un
     const received_at = node.scheduler.clock.toSystemTime(message.receivedAt)
     const fields = { topic, publisher, received_at, payload_bytes: message.payloadLength, ...receiver }
     if (entry !== undefined) {
-      const id = `${session.toString(36)}-${sequence.toString(36)}`
+      const id = letterId({ session, sequence })
       return { place: "dead_letters", ...fields, entry: entry.id, id, reason: entry.reason }
     }
     const isSent = state !== DeliveryState.Queued && receiver.kind !== "group"

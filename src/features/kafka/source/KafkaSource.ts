@@ -125,7 +125,6 @@ export class KafkaSource {
           const chosen = letters.slice(0, Infinity).filter(({ id, record }) => ids.has(id) && record !== undefined)
           return isDryRun ? Effect.succeed(chosen.length) : this.retryOnly(chosen)
         }),
-      staysBecause: "the source has not kept the record, or still cannot publish it",
       discard: (ids) => ids.forEach((id) => letters.remove(id))
     }
   }
