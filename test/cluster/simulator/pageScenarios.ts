@@ -4,6 +4,7 @@ import type { Client } from "./Client.ts"
 import type { Machine } from "./Machine.ts"
 import { scaleDown } from "./platform.ts"
 import type { Stage } from "./Stage.ts"
+import { storedIn } from "./storedDeliveries.ts"
 
 const queueLength = 24
 
@@ -31,7 +32,13 @@ const begin = async (stage: Stage) => {
     assert.equal(numbers().filter((one) => one % 2 === 0).length, published >> 1, "QoS 2 messages have come twice")
     assert.deepEqual(stage.machines.flatMap(lossesOn), [])
   }
-  return { client, publish, fill, numbers, assertComplete }
+  const assertRecoverable = () => {
+    const stores = stage.machines.map(({ disk, name }) => stage.database?.members.get(name).content ?? disk.content)
+    const letters = stores.flatMap(storedIn).filter(({ row }) => row.deadLetters?.receiver === client.id)
+    const found = new Set([...numbers(), ...letters.map(({ tail }) => Number(/\d+$/.exec(tail)[0]))])
+    assert.deepEqual(Array.from({ length: published }, (_, at) => at + 1).filter((one) => !found.has(one)), [])
+  }
+  return { client, publisher, publish, fill, numbers, assertComplete, assertRecoverable }
 }
 
 const until = async ({ world }: Stage, isDone: () => boolean, step = 20, millis = 100_000): Promise<void> => {
@@ -87,6 +94,30 @@ const crashAtEachPage = (victim: "sender" | "receiver") => async (stage: Stage) 
   }
 }
 
+/** New messages wait in a donor on b when the client starts clean on c. */
+const startCleanAtEachPage = (isSenderDown: boolean) => async (stage: Stage) => {
+  const { a, b, c, world } = stage
+  const { assertRecoverable, client, fill, publish, publisher } = await begin(stage)
+  slowDown(stage, 20)
+  for (let page = 1; page < queueLength / 4; page++) {
+    await fill()
+    client.connect("b")
+    await untilPage(stage, b, page)
+    if (isSenderDown) a.kill()
+    publish(4)
+    await until(stage, () => publisher.isIdle, 1)
+    // The clean start must not overtake them.
+    await world.advance(20)
+    client.terms = { ...client.terms, cleanStart: true }
+    await stage.visit(client, c, 2_000)
+    client.terms = { ...client.terms, cleanStart: false }
+    if (isSenderDown) a.start()
+    await world.advance(5_000)
+    await stage.visit(client, a, 2_000)
+    assertRecoverable()
+  }
+}
+
 const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
   "[MQTT5-4.6.0-6] CONNACK does not wait for a long queue, and new messages follow it": async (stage) => {
     const { assertComplete, client, fill, numbers, publish } = await begin(stage)
@@ -102,6 +133,8 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     }
     await assertComplete()
   },
+  "a clean start at each page of a long queue leaves dead letters": startCleanAtEachPage(false),
+  "a clean start at each page leaves dead letters while the sender is down": startCleanAtEachPage(true),
   "the sender of a long queue crashes at each page": crashAtEachPage("sender"),
   "the receiver of a long queue crashes at each page": crashAtEachPage("receiver"),
   "[MQTT5-4.6.0-6] a client returns to the sender of a long queue while the receiver restarts": async (stage) => {

@@ -136,7 +136,10 @@ export class Staging implements StagedMessages, Timed {
 
   private merge(donor: Session): void {
     const { host, session } = this
-    if (!host.isRegistered(session)) return host.giveUp(donor)
+    if (!host.isRegistered(session)) {
+      noteFate(donor, fateOf(session))
+      return host.giveUp(donor)
+    }
     if (donor === this.target) {
       const cost = costOfQueue(donor)
       this.target = null
@@ -161,10 +164,14 @@ export class Staging implements StagedMessages, Timed {
 
   drop(): void {
     const { expiresAt, expiryMillis, expirySetting, leftAt } = this.session
+    // The merging donor ends later, when it learns of this end, and would then count as a mere copy. The session may
+    // have some of its messages already.
+    const fate = fateOf(this.session)
+    if (this.merging !== null && typeof fate === "object") noteFate(this.merging, { ...fate, isDoubtful: true })
     for (const donor of this.close()) {
       // The donor reports its messages as the session does.
       Object.assign(donor, { expiresAt, expiryMillis, expirySetting, leftAt })
-      noteFate(donor, fateOf(this.session))
+      noteFate(donor, fate)
       donor.command({ _tag: "End", reasonCode: ReasonCode.Success, reason: "" })
     }
   }
