@@ -14,6 +14,7 @@ export interface Visit {
   readonly askedAt: number
   acceptedAt: number
   subscribedAt: number
+  subscribedTo?: string
   endedAt: number
   sessionPresent: boolean
 }
@@ -239,6 +240,7 @@ export class Client {
         this.world.trace?.(`${this.id} has subscribed to ${this.topicFilter}`)
         this.isSubscribed = true
         this.visit.subscribedAt = this.world.now
+        this.visit.subscribedTo = this.topicFilter
         return
       case PacketType.Disconnect:
         return this.lost()

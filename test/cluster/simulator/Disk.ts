@@ -11,6 +11,8 @@ import type { World } from "./World.ts"
 
 /** The committed rows of a store, on a disk or in the shared database. */
 export class StoreContent {
+  /** Gets each commit of any store, before its rows change. */
+  static onWrite: (content: StoreContent, changes: Changes) => void = () => {}
   readonly engine = Effect.runSync(Effect.scoped(openMemory))
   readonly highest = { session: 0, message: 0, committedAt: 0 }
   /** The arguments of the last commit. */
@@ -18,6 +20,7 @@ export class StoreContent {
 
   write(changes: Changes, now: number) {
     const { highest } = this
+    StoreContent.onWrite(this, changes)
     this.last = [changes, now]
     highest.committedAt = now
     for (const { session } of changes.sessions) highest.session = Math.max(highest.session, session)

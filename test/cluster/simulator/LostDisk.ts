@@ -7,6 +7,7 @@ import { groupOfRow } from "../../../src/broker/session/groups/SubQueue.ts"
 import { TopicTable } from "../../../src/mqtt/TopicTable.ts"
 import type { Sent } from "./Client.ts"
 import type { Machine } from "./Machine.ts"
+import { type Stored, storedIn } from "./storedDeliveries.ts"
 
 const textOf = (bytes: Uint8Array) => Buffer.from(bytes).toString("latin1")
 
@@ -56,6 +57,7 @@ export class LostDisk {
   readonly node: string
   readonly at: number
   private readonly queues: ReturnType<typeof queuesOn>
+  private readonly letters: ReadonlyArray<Stored>
   private readonly records: ReturnType<typeof recordsOn>
   private readonly otherQueues: ReturnType<typeof queuesOn>
   /** The messages that other nodes have stored for this one. */
@@ -67,6 +69,7 @@ export class LostDisk {
     this.node = machine.name
     this.at = at
     this.queues = queuesOn(machine)
+    this.letters = storedIn(machine.disk.content).filter(({ row }) => row.deadLetters !== undefined)
     this.records = recordsOn(machine)
     this.otherQueues = others.flatMap(queuesOn)
     this.kept = others.flatMap((other) => keptOn(other, machine.name))
@@ -76,6 +79,10 @@ export class LostDisk {
 
   hadSession(clientId: string): boolean {
     return this.queues.some(([owner]) => owner === clientId) || this.sentHere.includes(clientId)
+  }
+
+  hadLetter(receiver: string, { payload }: Sent): boolean {
+    return this.letters.some((one) => one.receiver === receiver && one.tail.endsWith(payload.trimStart()))
   }
 
   /** True if a record of a kind with this prefix had the message. */

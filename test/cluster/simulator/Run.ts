@@ -4,6 +4,7 @@ import type { Broker } from "../../../src/app/Broker.ts"
 import { removeMember } from "../../../src/manage/cluster/handlers.ts"
 import { Client } from "./Client.ts"
 import { Database } from "./Database.ts"
+import { StoreContent } from "./Disk.ts"
 import { Faults } from "./Faults.ts"
 import { checkCluster, checkNode, checkOwner } from "./invariants.ts"
 import type { Load } from "./loads/Load.ts"
@@ -14,6 +15,7 @@ import { enter, scaleDown } from "./platform.ts"
 import { checkReplicas } from "./replicaInvariants.ts"
 import { RunHistory } from "./RunHistory.ts"
 import { shortTimeouts } from "./scales.ts"
+import { addedBy } from "./storedDeliveries.ts"
 import { World } from "./World.ts"
 
 const leastMessages = 500
@@ -59,6 +61,12 @@ export class Run {
     const world = this.world = new World(seed, print)
     const network = this.network = enter(world)
     this.history = new RunHistory(world)
+    StoreContent.onWrite = (content, changes) => {
+      for (const one of addedBy(content, changes)) {
+        const { commits } = this.history.stored.getOrInsert(`${one.receiver} ${one.tail}`, { ...one, commits: [] })
+        commits.push({ node: world.current.name, at: world.now })
+      }
+    }
     const faults = mode.faults.length === 0 ? [] : [1, 2, 3].map(() => world.pick(mode.faults))
     const final = faults.length === 0 || world.chance(0.35) ? world.pick(mode.finalFaults) : undefined
     this.plan = { faults, final }

@@ -2,6 +2,7 @@
 // promise was in force.
 import type { Alert } from "../../../src/metrics/Alerts.ts"
 import type { LostDisk } from "./LostDisk.ts"
+import type { Stored } from "./storedDeliveries.ts"
 import type { World } from "./World.ts"
 
 /** With "down", a process has ended without a plan. With "link", one node has lost its link to another for any reason. */
@@ -26,6 +27,11 @@ interface Recovery {
 
 interface MoveNote {
   readonly clientId: string
+  readonly node: string
+  readonly at: number
+}
+
+export interface Commit {
   readonly node: string
   readonly at: number
 }
@@ -65,6 +71,8 @@ export class RunHistory {
   readonly alerts: Array<{ readonly node: string; readonly alert: Alert; readonly from: number; until: number }> = []
   /** The nodes that have joined since the start of the run. */
   readonly joined = new Set<string>()
+  /** Each delivery that a store has committed, with its commits, also those to replicas. */
+  readonly stored = new Map<string, Stored & { readonly commits: Array<Commit> }>()
   /** The times at which a link went up or down. */
   readonly linkChanges: Array<number> = []
   private readonly world: World

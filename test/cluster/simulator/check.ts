@@ -1,6 +1,8 @@
 // Compares what the clients of a run have seen with what docs/concepts/clusters.md guarantees.
 // Invariant: a finding is excused only by a row of the table "What is not promised", and the report counts each excuse.
+import { abandonedSessions } from "../../../src/broker/session/alerts.ts"
 import { memberDown, memberStopped } from "../../../src/cluster/alerts.ts"
+import { checkLetters } from "./checkLetters.ts"
 import { wasRewound, withRewinds } from "./checkRewinds.ts"
 import type { Client, Delivery, Sent, Visit } from "./Client.ts"
 import { type Limit, plannedFaults } from "./modes.ts"
@@ -9,6 +11,7 @@ import { type Run, Stuck } from "./Run.ts"
 export interface Finding {
   readonly kind:
     | "lost"
+    | "letter"
     | "duplicate"
     | "order"
     | "stale"
@@ -46,6 +49,7 @@ export const findAll = (run: Run): ReadonlyArray<Finding> => [
   ...[...run.publishers, ...run.subscribers, ...run.members].flatMap((client) => checkSession(run, client)),
   ...run.subscribers.flatMap((client) => checkMessages(run, client, flowsTo(run, client))),
   ...checkGroup(run, run.members, run.publishers[0]),
+  ...checkLetters(run),
   ...run.clients.flatMap((client) => checkAlert(run, client)),
   ...checkMaintenance(run),
   ...checkLostMembers(run),
@@ -200,13 +204,13 @@ const checkAlert = (run: Run, client: Client): ReadonlyArray<Finding> => {
   }
   // The alert about a member that has returned empty stands for all its sessions.
   if (ownDisks.some((disk) => givenUp.some(({ at, member }) => member === disk.node && at > disk.at))) return []
-  const hasLost = client.visits.every(({ terms }) => terms.isDurable && !terms.cleanStart) &&
+  const hasLost = client.visits.every(({ terms }) => terms.isDurable && !terms.cleanStart && !terms.expirySeconds) &&
     accepted(client).slice(1).some(({ sessionPresent }) => !sessionPresent)
   return hasLost ? [{ kind: "alert", text: `${client.id} has lost its session without an alert` }] : []
 }
 
 /** Stops and leaves, as in a rolling upgrade, cause no notification. An alert becomes one after the delay of its kind. */
-const checkMaintenance = ({ history, plan: { faults, final }, site, world }: Run): ReadonlyArray<Finding> =>
+const checkMaintenance = ({ clients, history, plan: { faults, final }, site, world }: Run): ReadonlyArray<Finding> =>
   ![...faults, ...final === undefined ? [] : [final]].every((fault) => plannedFaults.includes(fault))
     ? []
     : history.alerts
@@ -217,6 +221,9 @@ const checkMaintenance = ({ history, plan: { faults, final }, site, world }: Run
       .filter(({ alert }) =>
         alert.kind.name !== "reader_behind" || Number.parseInt(site.flags["streams.kept.max_age"]) > world.now
       )
+      // loads/letters.ts lets a session expire, and leaves a group without members.
+      .filter(({ alert }) => alert.kind !== abandonedSessions || !clients.some(({ terms }) => terms.expirySeconds))
+      .filter(({ alert }) => `${alert.kind.name} ${alert.subject}` !== "session_lost $share/clerks/mail")
       .filter(({ alert, from, until }) => Math.min(until, world.now) - from >= (alert.kind.delayMillis ?? 0))
       .map(({ alert: { detail, kind }, node }) => ({
         kind: "alert",

@@ -29,7 +29,8 @@ export const loadNames = [
   "habits",
   "streams",
   "queues",
-  "receipts"
+  "receipts",
+  "letters"
 ] as const
 /** These run only if LOADS names them, because they break a promise. */
 export const extraLoadNames = ["overflow", "lost-jobs"] as const

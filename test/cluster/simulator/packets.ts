@@ -8,6 +8,8 @@ const packet = (first: number, body: string) =>
 export interface ConnectTerms {
   readonly cleanStart: boolean
   readonly isDurable: boolean
+  /** The Session Expiry Interval of a durable session, if it is less than an hour. */
+  readonly expirySeconds?: number
   /** The topic of a retained will "offline" with QoS 1. */
   readonly willTopic?: string
   readonly receiveMaximum?: number
@@ -16,10 +18,10 @@ export interface ConnectTerms {
 export const connect = (
   clientId: string,
   keepAliveSeconds: number,
-  { cleanStart, isDurable, receiveMaximum = 65_535, willTopic }: ConnectTerms
+  { cleanStart, expirySeconds = 3_600, isDurable, receiveMaximum = 65_535, willTopic }: ConnectTerms
 ) => {
   const flags = String.fromCharCode((cleanStart ? 2 : 0) | (willTopic === undefined ? 0 : 0x2c))
-  const properties = `\x08\x21${uint16(receiveMaximum)}\x11\0\0${uint16(isDurable ? 3_600 : 0)}`
+  const properties = `\x08\x21${uint16(receiveMaximum)}\x11\0\0${uint16(isDurable ? expirySeconds : 0)}`
   const will = willTopic === undefined ? "" : `\0${text(willTopic)}${text("offline")}`
   return packet(0x10, `${text("MQTT")}\x05${flags}${uint16(keepAliveSeconds)}${properties}${text(clientId)}${will}`)
 }

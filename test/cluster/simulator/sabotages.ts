@@ -87,6 +87,12 @@ export const sabotages: Record<string, Sabotage> = {
     text: "if (!(group.messages ??= group.queue.beginReturn()).add(message, record)) return false",
     replacement: ""
   },
+  // The broker keeps no dead letters, as with a retention of 0.
+  "no-letters": {
+    file: "src/features/deadLetters/DeadLetters.ts",
+    text: "this.settings.retentionMillis > 0",
+    replacement: "false"
+  },
   // After a split, the settings of one side replace those of the other.
   "no-merge": {
     file: "src/manage/config/stored/Revisions.ts",

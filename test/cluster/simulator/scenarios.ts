@@ -455,6 +455,7 @@ const { replacementScenarios } = await import("./replacementScenarios.ts")
 const { adoptionScenarios } = await import("./adoptionScenarios.ts")
 const { replicaScenarios } = await import("./replicaScenarios.ts")
 const { pageScenarios, pageScenariosWithDatabase } = await import("./pageScenarios.ts")
+const { letterScenarios } = await import("./letterScenarios.ts")
 const { rewindScenarios } = await import("./rewindScenarios.ts")
 const withDatabase = {
   ...databaseScenarios,
@@ -502,6 +503,7 @@ for (
     ...adoptionScenarios,
     ...replicaScenarios,
     ...pageScenarios,
+    ...letterScenarios,
     ...withDatabase
   })
 ) {

@@ -54,6 +54,7 @@ describe("a simulated cluster", suiteOptions, () => {
     ["no-notice", "gossip", "", /: lost .* has no notice/, "all"],
     ["no-shift", "gossip", "clock error,leave", /: early /, "all"],
     ["no-return", "gossip", "", /: lost .* the shared group lacks/, "all"],
+    ["no-letters", "gossip", "crash", /: letter /, "letters"],
     ["no-merge", "gossip", "", /: setting .* is undone/, "all"],
     ["any-token", "database", "", /^seed \d+: /m],
     ["no-owner", "database", "", /: session /],

@@ -1,6 +1,7 @@
 // An operator makes random changes and takes them back, while a session, a shared group, a bridge and a message rule
-// have backlogs. Invariant: each acknowledged message arrives unchanged at the receiver that it was meant for, unless
-// the preview of a confirmed deletion has counted it, or it was published during a denial and counted.
+// have backlogs, and clients start clean. Invariant: each acknowledged message arrives unchanged at the receiver that it
+// was meant for, or is a dead letter of that receiver and arrives after a resend. The only exceptions: the preview of a
+// confirmed deletion has counted it, or it was published during a denial and counted.
 // To repeat a run, add `-t "seed 7$"`.
 import { connectAsync, type MqttClient } from "mqtt"
 import { expect, it, onTestFinished } from "vitest"
@@ -84,10 +85,10 @@ class Installation {
     return () => this.call("PATCH", "config", { undo: revision })
   }
 
-  async connect(lane: Lane, to = this.near): Promise<MqttClient> {
+  async connect(lane: Lane, to = this.near, clean = false): Promise<MqttClient> {
     const client = await connectAsync(urlOf(to), {
       clientId: lane,
-      clean: false,
+      clean,
       reconnectPeriod: 0,
       customHandleAcks: (topic, payload, _, done) => {
         this.arrived.add(`${topic} ${payload}`)
@@ -106,8 +107,8 @@ class Installation {
     await eventually("the client has left", () => this.near.broker.sessions.get(lane)?.connected !== true)
   }
 
-  async subscribe(lane: "session" | "group"): Promise<void> {
-    await (await this.connect(lane)).subscribeAsync(filters[lane], { qos: 1 })
+  async subscribe(lane: "session" | "group", clean = false): Promise<void> {
+    await (await this.connect(lane, this.near, clean)).subscribeAsync(filters[lane], { qos: 1 })
     await this.leave(lane)
   }
 
@@ -262,6 +263,37 @@ const step = async (at: Installation, random: Random): Promise<void> => {
   }
 }
 
+/** The client gives its queue up, or the operator resends or discards its dead letters. */
+const stepOfLetters = async (at: Installation, random: Random): Promise<void> => {
+  const lane = random.one(["session", "group"] as const)
+  const dice = random.below(30)
+  if (dice > 5 || at.changes.has(lane)) return
+  const what = dice === 0 ? "discard" : dice === 1 ? "resend" : "start clean"
+  at.steps.push(`${lane}: ${what}, before message ${at.acknowledged.size}`)
+  if (what === "resend") return resend(at, lane)
+  if (what === "start clean") return at.leave(lane).then(() => at.subscribe(lane, true))
+  for (const { id } of await entriesOf(at, lane)) {
+    const { preview } = await at.call("DELETE", `dead-letters/${id}?dry_run=true`)
+    at.confirm(lane, preview)
+    await at.call("DELETE", `dead-letters/${id}?dry_run=false&as_of=${preview.as_of}`)
+  }
+}
+
+const entriesOf = async (at: Installation, lane: "session" | "group") => {
+  const receiver = encodeURIComponent(lane === "group" ? filters.group : lane)
+  return (await at.call("GET", `dead-letters?receiver=${receiver}`)).dead_letters
+}
+
+const resend = async (at: Installation, lane: "session" | "group"): Promise<void> => {
+  for (const { id } of await entriesOf(at, lane)) {
+    for (let query = "";;) {
+      const { next } = await at.call("POST", `dead-letters/${id}/resend${query}`)
+      if (next === null) break
+      query = `?after=${next}`
+    }
+  }
+}
+
 const drain = async (at: Installation): Promise<void> => {
   for (const lane of lanes) await at.undo(lane)
   await at.set({ "bridges.b.start": "automatic" })
@@ -283,12 +315,18 @@ it.each(hasManySeeds ? Array.from({ length: 60 }, (_, seed) => seed) : [0, 1, 2,
       response.writeHead(at.isServiceUp ? 200 : 503).end()
     }, async (url) => {
       await at.start(url)
-      const random = new Random(seed)
-      for (let left = 80; left > 0; left--) await step(at, random)
+      const [random, ofLetters] = [new Random(seed), new Random(seed + 1_000)]
+      for (let left = 80; left > 0; left--) {
+        await step(at, random)
+        await stepOfLetters(at, ofLetters)
+      }
+      await drain(at)
+      for (const lane of ["session", "group"] as const) await resend(at, lane)
       await drain(at)
     })
 
     const steps = at.steps.join("\n")
+    expect((await at.call("GET", "dead-letters")).dead_letters, steps).toEqual([])
     expect([...at.arrived].filter((one) => !at.acknowledged.has(one)), steps).toEqual([])
     const missing = [...at.acknowledged].filter(([one]) => !at.arrived.has(one))
     expect(missing.filter(([, { isDenied, mayBeDeleted }]) => !isDenied && !mayBeDeleted), steps).toEqual([])

@@ -61,7 +61,8 @@ export const groups = (run: Run): Load => {
     unrest: () => {
       const busy = run.running.find(({ broker }) =>
         [...broker.sessions.services.groups.values()].some(({ key, subQueues }) =>
-          subQueues.size > 0 && !hasLostMembers(key)
+          subQueues.size > 0 && !hasLostMembers(key) &&
+          run.clients.some(({ reconnects, topicFilter }) => reconnects && topicFilter === key)
         )
       )
       return busy && `messages of a shared group wait on ${busy.name}`

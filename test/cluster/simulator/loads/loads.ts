@@ -6,6 +6,7 @@ import { foreign } from "./foreign.ts"
 import { groups } from "./groups.ts"
 import { habits } from "./habits.ts"
 import { joins } from "./joins.ts"
+import { letters } from "./letters.ts"
 import type { Load } from "./Load.ts"
 import { queues } from "./queues.ts"
 import { receipts } from "./receipts.ts"
@@ -46,6 +47,7 @@ export const loads = {
   streams,
   queues,
   receipts,
+  letters,
   overflow,
   "lost-jobs": lostJobs
 }
