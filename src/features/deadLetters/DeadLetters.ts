@@ -32,6 +32,7 @@ export type LetterNeeds = Parts<
 export const maxParts = 50_000
 /** The queues of further clean starts of a client on one day are not kept. */
 export const maxCleanStarts = 1_000
+const maxEmptied = 1_000
 /** The limit for a store that cannot see its disk. */
 const unmeasuredBytes = 2.5 * 1024 ** 3
 /** Letters give way until this part of a limit is used, so that not each new one needs a search. */
@@ -43,6 +44,8 @@ export class DeadLetters implements DeadLetterKeeper, SpaceUser {
   /** By id. */
   readonly entries = new Map<string, Entry>()
   readonly parts = new Set<Part>()
+  /** The last parts that were read to their end. A damaged row is found by that read, and still needs its receiver. */
+  emptied: ReadonlyArray<Part> = []
   messages = 0
   bytes = 0
   /** The letters have come to take more than `maxBytes`. */
@@ -193,6 +196,11 @@ export class DeadLetters implements DeadLetterKeeper, SpaceUser {
       this.byKey.delete(entry.key)
       this.entries.delete(entry.id)
     }
+  }
+
+  removeEmptied(part: Part): void {
+    this.emptied = [part, ...this.emptied.slice(0, maxEmptied - 1)]
+    this.remove([part])
   }
 
   expiredUnder(settings = this.settings): ReadonlyArray<Part> {

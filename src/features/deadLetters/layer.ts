@@ -88,7 +88,9 @@ export const layer = Layer.effectContext(Effect.gen(function* () {
         size: Effect.sync(() => letters.bytes),
         expendable: letters,
         damage: damageInQueues(scheduler, function* () {
-          for (const { entry, number } of letters.parts) yield { number, name: shownClient(entry.addressee.receiver) }
+          for (const { entry, number } of [...letters.parts, ...letters.emptied]) {
+            yield { number, name: shownClient(entry.addressee.receiver) }
+          }
         })
       }
     },

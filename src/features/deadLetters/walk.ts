@@ -51,7 +51,7 @@ const deleteReceived = (letters: DeadLetters, part: Part, rows: ReadonlyArray<Le
 const tidy = Effect.fnUntraced(function* (letters: DeadLetters, part: Part) {
   const { lastSequence } = part
   const page = yield* readPage(letters, part, 0, 1)
-  if (page.length === 0 && !hasMore(page, 1) && lastSequence === part.lastSequence) letters.remove([part])
+  if (page.length === 0 && !hasMore(page, 1) && lastSequence === part.lastSequence) letters.removeEmptied(part)
 })
 
 export interface Walk {

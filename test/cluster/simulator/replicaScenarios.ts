@@ -210,6 +210,26 @@ export const replicaScenarios: Record<string, (stage: Stage) => Promise<void>> =
     await expectResumed(stage, client, c, payloads)
   },
 
+  ...Object.fromEntries(
+    Object.entries({
+      "cut off from it": ({ network }: Stage) => void network.cut([["a", "c"], ["c", "a"]]),
+      "frozen": ({ a }: Stage) => void (a.process.frozen = [])
+    }).map((
+      [how, silence]
+    ) => [`replica: a crashed node joins within seconds if its holder is ${how}`, async (stage: Stage) => {
+      const { b, c, world } = stage
+      await sleeper(stage, c)
+      assert.equal(c.broker.clusteredNode.storeReplicas.replicaOf("c").holder, "a")
+      silence(stage)
+      await stage.restart(c)
+      await world.advance(8_000)
+      assert.deepEqual([b.broker.clusteredNode.links.peers.has("c"), c.broker.clusteredNode.gate.closedBecause], [
+        true,
+        undefined
+      ])
+    }])
+  ),
+
   "replica: a disk snapshot is recognized although the links of the former process have not ended": async (stage) => {
     const { a, c, world } = stage
     const snapshot = c.disk.clone()

@@ -474,14 +474,19 @@ const losingStores = [
   "MEET: a linked peer whose routes are late",
   "new messages flow when the sender of a long queue has lost its disk"
 ]
-/** These silence or slow down a node at an exact moment. As a holder, it would also delay the commits of its owner. */
+/**
+ * These silence or slow down a node at an exact moment. As a holder, it would also delay the commits of its owner, and
+ * the owner's return after a crash.
+ */
 const silencingHolders = [
   "STORE: a peer keeps messages for a dead node",
   "a status does not outlive a node that is lost before",
   "a silent backup node delays only",
   "the wills of a silent node are dropped",
   "a message that the new node has passed",
-  "a client that gives up before each slow move"
+  "a client that gives up before each slow move",
+  "OPEN: a clean start begins no persistent session before",
+  "WAIT: the successor of a donor may be on a linked peer"
 ]
 /** In these, a node leaves while another one is absent. It could not take that node's replica along. */
 const leavingHolders = [

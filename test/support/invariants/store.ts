@@ -37,13 +37,14 @@ export const mirrorOf = (engine) => {
   return mirror
 }
 
-export const checkStore = async ({ engine, services: { groups, journal, retainer }, sessions }, mirror = engine) => {
+export const checkStore = async ({ engine, services, sessions }, mirror = engine) => {
+  const { deadLetters: { keeper: letters }, groups, journal, retainer } = services
   // An ended session stays in the store until it has given back its messages of shared subscriptions.
   await eventually(
     "the store has no ended session",
     async () =>
       (await Effect.runPromise(engine.stats)).sessions ===
-        sessions.size + subQueuesOf(groups).filter(({ isSaved }) => isSaved).length
+        sessions.size + subQueuesOf(groups).filter(({ isSaved }) => isSaved).length + letters.parts.size
   )
   let batch, rows, mirrored
   // A commit between the reads would show two different states, so the reads are then repeated.
@@ -55,6 +56,10 @@ export const checkStore = async ({ engine, services: { groups, journal, retainer
   } while (journal.batch !== batch + 1)
   assert.deepStrictEqual(mirrored, rows)
   assert.deepStrictEqual(rows.retained, [...retainer.tree.topics()].sort())
+  for (const { number, storedMessages } of letters.parts) {
+    const { deliveries, filters } = rows.sessions.get(`rule:$dead_letters ${number}`)
+    assert.deepStrictEqual([deliveries.length, filters], [storedMessages, []], "dead letters are counted as stored")
+  }
   for (const [clientId, { lazyOutgoing, subscriptions }] of sessions.byClientId) {
     const { deliveries, filters } = rows.sessions.get(clientId)
     assert.deepStrictEqual(filters, [...subscriptions?.keys() ?? []].sort())
