@@ -71,14 +71,14 @@ const fateFor = (session: EndingSession, reason: GiveUpReason): Fate | undefined
 const keptRows = new WeakMap<EndingSession, SessionRow>()
 
 /** Ends the session in the store, and keeps its queue if its fate says so. Returns false if it does neither. */
-const keepsQueue = (session: EndingSession): boolean => {
+const keepsQueue = (session: EndingSession, subscriptions = session.subscriptions): boolean => {
   const { durable, services: { deadLetters, scheduler } } = session
   if (durable === null || durable.isOver || session.pending + session.inbox.messageCount === 0) return false
   const fate = fateOf(session)
   if (typeof fate !== "object" || deadLetters.keeper?.isKeeping !== true) return false
   const row = deadLettersRow(durable.number, session.addressee, { ...fate, at: Math.floor(scheduler.now) })
   keptRows.set(session, row)
-  durable.replaceWith(row, session.subscriptions?.topicFilters())
+  durable.replaceWith(row, subscriptions?.topicFilters())
   return true
 }
 
@@ -113,7 +113,8 @@ export const cleanUp = (session: EndingSession, leaveRegistry: () => void): void
   session.lazyAwaitingPubrel?.close()
   session.services.router.crowded.delete(session)
   session.services.groups.sessionEnded(session)
-  session.services.groups.takeBack(session, () => dropMessages(session))
+  const { subscriptions } = session
+  session.services.groups.takeBack(session, () => dropMessages(session, subscriptions))
   if (session.subscriptions !== null) {
     session.services.router.removeSubscriber(session, session.subscriptions.keys())
     session.subscriptions = null
@@ -124,9 +125,10 @@ export const cleanUp = (session: EndingSession, leaveRegistry: () => void): void
   if (session.isOfClient) session.services.counters.sessions_ended_total++
 }
 
-const dropMessages = (session: EndingSession): void => {
+/** The session may have given up its `subscriptions` by now, but the store still has them. */
+const dropMessages = (session: EndingSession, subscriptions: Subscriptions | null): void => {
   const { durable, inbox, lazyOutgoing: outgoing, services, storedLoad } = session
-  if (!keepsQueue(session)) durable?.leave()
+  if (!keepsQueue(session, subscriptions)) durable?.leave()
   const row = keptRows.get(session)
   if (durable !== null && row !== undefined) {
     const { bytes, messages } = outgoing?.onDisk ??
