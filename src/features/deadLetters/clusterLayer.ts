@@ -2,6 +2,7 @@
 import { Effect, Layer } from "effect"
 import { Buffer } from "node:buffer"
 import { readRoundedJson } from "../../base/platform/json/readJson.ts"
+import { BoundedMap } from "../../base/std/BoundedMap.ts"
 import type { Addressee } from "../../broker/session/giveUp.ts"
 import { redeliver, type Redelivery, type RedeliveryRequest } from "../../broker/session/redeliver.ts"
 import { type Codec, requestKind } from "../../cluster/requests/RequestKind.ts"
@@ -29,10 +30,17 @@ interface Rows {
   readonly rows: ReadonlyArray<StoredDelivery>
 }
 
-/** `source` names the part on its former node. Its age is counted there, because the clocks of two nodes may differ. */
-type Moved = Rows & { readonly source: string; readonly reason: string; readonly ageMillis: number }
+/** `id` and `number` name the part on its former node. Its age is counted there, because the clocks of two nodes may differ. */
+type Moved = Rows & {
+  readonly id: string
+  readonly number: number
+  readonly reason: string
+  readonly ageMillis: number
+}
 
 const pageSize = 1_024
+/** They share their commits. Each has one page in memory. */
+const entriesAtOnce = 32
 
 /** The other fields are JSON. The times of the messages are shifted to the clock of the reader. */
 const withRows = <Request extends Rows>(now: () => number): Codec<Request> => ({
@@ -84,14 +92,17 @@ const serveMoves = (node: Needs, { lifecycle, requests }: ClusteredNode, letters
   const now = () => scheduler.now
   const moved = requestKind<Moved, boolean>("move dead letters", { request: withRows(now), limitMillis: 30_000 })
 
-  /** The last part that each peer has sent. */
-  const arriving = new Map<string, { readonly source: string; readonly part: Part }>()
-  requests.serve(moved, async ({ addressee, ageMillis, reason, rows, source }, { peer }) => {
+  /** The last part of each entry that arrives, with its former number. */
+  const arriving = new BoundedMap<string, { readonly number: number; readonly part: Part }>(1_000, {
+    unshared: "an evicted part only continues in a new one"
+  })
+  requests.serve(moved, async ({ addressee, ageMillis, id, number, reason, rows }) => {
     if (lifecycle.state !== "member" || !letters.canStore || journal.failing !== null) return false
-    const last = arriving.get(peer)
-    const isKnown = last?.source === source && !last.part.isRemoved
-    const part = isKnown ? last.part : letters.begin(addressee, reason, now() - ageMillis)
-    arriving.set(peer, { source, part })
+    const last = arriving.get(id)
+    // Requests take different times, which must not change the order of the parts.
+    const at = Math.max(now() - ageMillis, last?.part.at ?? 0)
+    const part = last?.number === number && !last.part.isRemoved ? last.part : letters.begin(addressee, reason, at)
+    arriving.set(id, { number, part })
     for (const row of rows) {
       const message = messageOf(row.stored, topics)
       letters.append(part, { ...row, message, isDoubtful: row.state !== DeliveryState.Queued })
@@ -109,7 +120,7 @@ const serveMoves = (node: Needs, { lifecycle, requests }: ClusteredNode, letters
       state: isDoubtful(one) ? DeliveryState.AwaitingPubrec : DeliveryState.Queued
     }))
     const unmark = yield* markAsSent(letters, page)
-    const request = { addressee, reason, rows, source: `${id} ${number}`, ageMillis: now() - at }
+    const request = { addressee, reason, rows, id, number, ageMillis: now() - at }
     const result = yield* Effect.promise(() => requests.ask(moved, receiver, request))
     if ("response" in result && result.response) return void letters.delete(part, page)
     if ("response" in result) unmark(page)
@@ -134,11 +145,12 @@ const serveMoves = (node: Needs, { lifecycle, requests }: ClusteredNode, letters
     held: () => Math.max(letters.messages, letters.parts.size),
     move: Effect.fnUntraced(function* (receivers) {
       letters.dropExpired()
-      for (const [index, entry] of [...letters.entries.values()].entries()) {
-        const names = receivers()
-        const inTurn = names.map((_, offset) => names[(index + offset) % names.length] ?? "")
-        if (inTurn.length > 0) yield* Effect.firstSuccessOf(inTurn.map((name) => moveEntry(entry, name)))
-      }
+      yield* Effect.forEach([...letters.entries.values()], (entry, index) =>
+        Effect.suspend(() => {
+          const names = receivers()
+          const inTurn = names.map((_, offset) => names[(index + offset) % names.length] ?? "")
+          return inTurn.length === 0 ? Effect.void : Effect.firstSuccessOf(inTurn.map((name) => moveEntry(entry, name)))
+        }), { concurrency: entriesAtOnce, discard: true })
     })
   }
 }

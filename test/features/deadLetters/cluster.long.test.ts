@@ -51,6 +51,19 @@ it("are not made by a session that moves", async () => {
   expect(await rows(a)).toEqual([])
 })
 
+it("of many receivers move side by side, each in its order", async () => {
+  const [, a, b] = await startCluster("a", "b")
+  const clientIds = Array.from({ length: 50 }, (_, index) => `meter-${index}`)
+  for (const payload of ["1", "2"]) {
+    for (const clientId of clientIds) await sleeper(a, { clientId, clean: true })
+    await publishAll(a, [payload])
+  }
+  for (const clientId of clientIds) await sleeper(a, { clientId, clean: true })
+  expect(await Effect.runPromise(a.broker.clusteredNode.leave([]))).toEqual([])
+  const moved = await Promise.all((await list(b)).map(({ id }) => payloadsOf(b, id)))
+  expect(moved).toEqual(clientIds.map(() => ["1", "2"]))
+})
+
 it("move with a node that leaves, and keep their order, age and doubts", async () => {
   const [, a, b] = await startCluster("a", "b")
   const first = await receiver(a)
