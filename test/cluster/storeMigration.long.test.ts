@@ -42,6 +42,16 @@ it("keeps the format until the version rises, and then migrates one store at a t
   const publisher = await a.connect(5)
   await publisher.publish("t", "before", { qos: 1 })
   assert.deepStrictEqual(nodes.map(versionOf), [3, 3])
+  // The former format would show dead letters as the session of a message rule.
+  const lettersAfterCleanStart = async () => {
+    const forgetful = await a.durable("forgetful")
+    await forgetful.subscribe("lost", 1)
+    await forgetful.disconnect()
+    await publisher.publish("lost", "x", { qos: 1 })
+    await (await a.durable("forgetful", { clean: true })).disconnect()
+    return a.broker.services.counters.dead_letters_kept_total
+  }
+  assert.strictEqual(await lettersAfterCleanStart(), 0)
 
   const running: Array<string> = []
   const gates = nodes.map(({ broker: { engine: { migration } }, name }) => {
@@ -56,6 +66,7 @@ it("keeps the format until the version rises, and then migrates one store at a t
   await cluster.start("c")
   await until("both write the new format", () => nodes.every((node) => versionOf(node) === 4003) && running.length > 0)
   await publisher.publish("t", "meanwhile", { qos: 1 })
+  assert.strictEqual(await lettersAfterCleanStart(), 1)
   const { scheduler } = b.broker.services
   const since = scheduler.now
   await until("b has asked several times", () => scheduler.now > since + 1_500)
