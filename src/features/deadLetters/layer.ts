@@ -1,6 +1,7 @@
 // Keeps the dead letters of a node. It runs before the sessions are restored, because their rows bring the stored
 // letters, and because sessions may end at once.
 import { Context, Effect, FiberHandle, Layer } from "effect"
+import { sumOf } from "../../base/std/collections.ts"
 import { shownClient, shownId } from "../../config/sessionIds.ts"
 import { decide } from "../../manage/feature/Deciders.ts"
 import { addHooks } from "../../manage/feature/Extension.ts"
@@ -35,6 +36,13 @@ const isLeaked = ({ leaks, scheduler }: Parts<"leaks" | "scheduler">, { at, entr
       leakEpoch: scheduler.clock.toSystemTime(at)
     }) !== undefined
 
+const deleteLeaked = (node: Parts<"leaks" | "log" | "scheduler">, letters: DeadLetters): void => {
+  const leaked = [...letters.parts].filter((part) => isLeaked(node, part))
+  const messages = sumOf(leaked, ({ storedMessages }) => storedMessages)
+  if (messages > 0) node.log.info("dead letters of a leaked credential deleted", { messages })
+  letters.remove(leaked)
+}
+
 export const layer = Layer.effectContext(Effect.gen(function* () {
   const node = yield* parts(
     "budget",
@@ -58,7 +66,7 @@ export const layer = Layer.effectContext(Effect.gen(function* () {
     ({ message: reason }) => Effect.sync(() => log.info("dead letters: above their limit for now", { reason }))
   )
   letters.onExcess.listen(() => shortening(shorten, { onlyIfMissing: true }))
-  leaks.onDeclared.listen(() => letters.remove([...letters.parts].filter((part) => isLeaked(node, part))))
+  leaks.onDeclared.listen(() => deleteLeaked(node, letters))
 
   let reviewAt = scheduler.now + reviewMillis
   const reviewWithheld = Effect.gen(function* () {

@@ -15,7 +15,10 @@ export const stoppedLines = (stopped: StoppedMessages | undefined): ReadonlyArra
     ...stopped.missing.map(({ node, reason }) => plain(`Warning: ${node} may still publish some: ${reason}`))
   ]
 
-export const leakedFlag = switchFlag("leaked", "Also disconnect its clients, and stop its wills and delayed messages")
+export const leakedFlag = switchFlag(
+  "leaked",
+  "Also disconnect its clients, stop its wills and delayed messages, and delete its dead letters"
+)
 
 /** The second step of a command with `--leaked`. If it fails, as during an upgrade, `--kick` still disconnects. */
 export const declareIf = (isLeaked: boolean, kind: "user" | "key", name: string, kick = false) =>

@@ -216,7 +216,10 @@ const reportLeftovers = Effect.fnUntraced(function* (name: string) {
 })
 
 const kickAnyway = switchFlag("kick", `Disconnect its clients even if authentication.when_revoked is "keep"`)
-const purge = switchFlag("purge", "Also delete its sessions, wills, retained and delayed messages, and devices")
+const purge = switchFlag(
+  "purge",
+  "Also delete its sessions, wills, retained and delayed messages, dead letters and devices"
+)
 
 const remove = Command.make(
   "delete",
