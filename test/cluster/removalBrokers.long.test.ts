@@ -45,7 +45,7 @@ describe("the removal of a dead member", () => {
     assert.deepStrictEqual(counted.nodes.map(({ messages, node }) => `${node} ${messages}`), ["a 1", "b 2"])
     const kept = counted.kinds.filter(({ lost }) => !lost).map(({ kind }) => kind)
     assert.deepStrictEqual(kept, ["retained", "watches", "settings", "access"])
-    assert.deepInclude(counted.kinds[0], { kind: "sessions", count: null, lost: true })
+    assert.deepInclude(counted.kinds.find(({ kind }) => kind === "sessions"), { count: null, lost: true })
     assert.deepStrictEqual(await remove(a, "c", {}), counted)
     await until("b has dropped them", () => b.broker.counters.forward_dropped_removed_total === 2)
     assert.deepStrictEqual(dropLine(b), {
