@@ -3,6 +3,7 @@
 import { Effect } from "effect"
 import { afterEach, beforeAll, describe, expect, it, onTestFinished } from "vitest"
 import type { Settings } from "../../src/config/Settings.ts"
+import { eventually } from "../support/eventually.ts"
 import { asUser, withLogins } from "../support/logins.ts"
 import { missingPostgres, PostgresDatabase, PostgresServer } from "../support/PostgresServer.ts"
 import { type ConnectOptions, TestClient } from "../support/TestClient.ts"
@@ -183,6 +184,28 @@ describe.skipIf(missingPostgres)('cluster.ownership = "database"', () => {
     await settled(nodes)
     await panel.ping()
     // The table has the clean session now, so another node finds it.
+    await c.connect(5, { clientId: "panel" })
+    await panel.expectRefused(0x8e)
+  })
+
+  it("a clean client stays if the database has stalled in the middle of its claim, and the row is gone by then", async () => {
+    const nodes = await start()
+    const [a, b, c] = nodes
+    const former = await a.connect(5, { clientId: "panel" })
+    const [{ table }, gate] = [ownershipOf(b).batches.options, Promise.withResolvers<void>()]
+    const change = table.change.bind(table)
+    table.change = (changes, token) =>
+      changes.some(({ _tag }) => _tag === "Take")
+        ? Effect.andThen(Effect.promise(() => gate.promise), change(changes, token))
+        : change(changes, token)
+    const panel = await b.connect(5, { clientId: "panel" })
+    await former.expectRefused(0x8e)
+    const rowsOfA = () => Effect.runPromise(a.broker.engine.owners.readOwn("", 10))
+    await eventually("a has released the row", async () => (await rowsOfA()).length === 0)
+    gate.resolve()
+    await until("the claim has ended", () => ownershipOf(b).counts.claims === 0)
+    await settled(nodes)
+    await panel.ping()
     await c.connect(5, { clientId: "panel" })
     await panel.expectRefused(0x8e)
   })
