@@ -210,6 +210,19 @@ describe.skipIf(missingPostgres)('cluster.ownership = "database"', () => {
     await panel.expectRefused(0x8e)
   })
 
+  it("a queue becomes dead letters if a clean session has come and gone while its node was down", async () => {
+    const [a, b] = await start()
+    await until("the new cluster has its version", () => a.broker.services.deadLetters.keeper.isKeeping)
+    await sleepOn(a)
+    await cluster.kill("a")
+    await cluster.sees("b", "a", false)
+    await (await b.connect(5, { clientId: "meter" })).disconnect()
+    await until("the row is gone", () => ownershipOf(b).counts.held === 0)
+    const { broker: { counters } } = await cluster.startOne("a")
+    await until("the session has ended", () => counters.sessions_ended_total === 1)
+    expect(counters.dead_letters_kept_total).toBe(1)
+  })
+
   it("many CONNECTs share few transactions, and ended sessions leave no rows", async () => {
     const nodes = await start()
     const [a] = nodes

@@ -222,7 +222,10 @@ const checkMaintenance = ({ clients, history, plan: { faults, final }, site, wor
         alert.kind.name !== "reader_behind" || Number.parseInt(site.flags["streams.kept.max_age"]) > world.now
       )
       // loads/letters.ts lets a session expire, and leaves a group without members.
-      .filter(({ alert }) => alert.kind !== abandonedSessions || !clients.some(({ terms }) => terms.expirySeconds))
+      .filter(({ alert: { kind } }) =>
+        (kind !== abandonedSessions && kind.name !== "session_expiring") ||
+        !clients.some(({ terms }) => terms.expirySeconds)
+      )
       .filter(({ alert }) => `${alert.kind.name} ${alert.subject}` !== "session_lost $share/clerks/mail")
       .filter(({ alert, from, until }) => Math.min(until, world.now) - from >= (alert.kind.delayMillis ?? 0))
       .map(({ alert: { detail, kind }, node }) => ({

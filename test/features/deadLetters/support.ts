@@ -26,7 +26,10 @@ export const start = async (toml = "") => {
 export const startCluster = async (...names: ReadonlyArray<string>) => {
   const all = new BrokerCluster((settings) => ({ ...settings, admin: defaultSettings.admin }))
   onTestFinished(() => all.stop())
-  return [all, ...await all.start(...names)] as const
+  const nodes = await all.start(...names)
+  const isKeeping = ({ broker }) => broker.services.deadLetters.keeper.isKeeping
+  await eventually("the new cluster has its version", () => nodes.every(isKeeping))
+  return [all, ...nodes] as const
 }
 
 /** Connects a client with a persistent session, and subscribes unless `filter` is null. */

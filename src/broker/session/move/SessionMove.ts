@@ -267,7 +267,10 @@ export class SessionMove {
       if (token < record.token) {
         this.reportUncheckedEnd()
         this.outdate()
-      } else noteFate(session, "deleted")
+      } else if (this.sentTo !== "" || this.isLeaving) {
+        // The session has ended on its new node. Any other one may have been replaced by a session that is gone by now.
+        noteFate(session, "deleted")
+      }
       this.isOutdated = true
       session.command({ _tag: "End", reasonCode: ReasonCode.SessionTakenOver, reason: takenOverElsewhere })
     } else if (token < record.token && record.node !== reconciler.node) {
