@@ -139,7 +139,7 @@ const serveMoves = (node: Needs, { lifecycle, requests }: ClusteredNode, letters
           take: (page, part) => movePage(receiver, page, part)
         })
       )
-    )
+    ).pipe(Effect.asVoid)
 
   return {
     held: () => Math.max(letters.messages, letters.parts.size),
