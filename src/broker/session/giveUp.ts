@@ -22,7 +22,7 @@ export type GiveUpReason =
   | "withheld"
   | "not_sendable"
 
-/** Who has missed a delivery. `receiver` is the id of a session, the name of a kept queue, or the key of a group. */
+/** The receiver and the user of a delivery. `receiver` is a session id, a queue name or the key of a group. */
 export type Addressee =
   & Pick<DeadLettersRow, "isGroup" | "receiver">
   & Pick<SessionRow, "owner" | "userEpoch" | "userName">

@@ -1,5 +1,5 @@
 // The dead letters of one node: takes them from the core, and keeps them within their retention and their limits. Plain
-// state. The letters themselves stay in the store, and only walk.ts reads them.
+// state. The letters themselves stay in the store.
 // Invariant: each row of dead letters in the store is a part here, unless the journal has its end.
 import { getOrInsert, sumOf } from "../../base/std/collections.ts"
 import { Signal } from "../../base/std/hooks.ts"

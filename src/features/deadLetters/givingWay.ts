@@ -3,7 +3,7 @@
 import { sumOf } from "../../base/std/collections.ts"
 import type { Part } from "./Entry.ts"
 
-/** Of one owner, the letters of clean starts go first, and then the oldest. */
+/** An owner loses the letters of clean starts first, and then its oldest ones. */
 export const inOrderOfGivingWay = (parts: Iterable<Part>, sizeOf: (part: Part) => number): ReadonlyArray<Part> =>
   [...Map.groupBy(parts, ({ entry }) => entry.addressee.owner ?? "").values()]
     .flatMap((own) => {

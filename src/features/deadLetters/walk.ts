@@ -1,12 +1,10 @@
 // Reads the letters of an entry in their order, one page of the store in each step.
 import { Effect } from "effect"
 import { refuse, type Refused } from "../../manage/errors.ts"
-import { type DeliveryPage, DeliveryState, hasMore, type StoredDelivery } from "../../store/Engine.ts"
-import { awaitBatch } from "../../store/whenCommitted.ts"
+import { readCommitted } from "../../manage/queues/readCommitted.ts"
+import { DeliveryState, hasMore, type StoredDelivery } from "../../store/Engine.ts"
 import type { DeadLetters } from "./DeadLetters.ts"
 import { comparePlaces, endOf, type Entry, type Part, type Place } from "./Entry.ts"
-
-const readSeconds = 5
 
 export interface Letter extends StoredDelivery {
   readonly part: Part
@@ -18,22 +16,8 @@ export const placeOf = ({ part, sequence }: Letter): Place => [part.at, part.num
 export const isDoubtful = ({ part, qos, state }: Letter): boolean =>
   qos === 2 && (part.isDoubtful || state !== DeliveryState.Queued)
 
-/** The page shows all changes so far. */
-const readPage = Effect.fnUntraced(
-  function* ({ node: { journal, reads } }: DeadLetters, { number }: Part, after: number, limit: number) {
-    yield* Effect.mapError(
-      awaitBatch(journal, journal.barrier()),
-      ({ message }) => refuse(`the store fails: ${message}`)
-    )
-    return yield* Effect.callback<DeliveryPage>((resume) =>
-      reads.request({ session: number, after, limit, reply: (page) => resume(Effect.succeed(page)) })
-    )
-  },
-  Effect.timeoutOrElse({
-    duration: `${readSeconds} seconds`,
-    orElse: () => Effect.fail(refuse(`the store has not responded within ${readSeconds} seconds`))
-  })
-)
+const readPage = ({ node }: DeadLetters, { number }: Part, after: number, limit: number) =>
+  Effect.map(readCommitted(node, { session: number, after, limit }), ({ page }) => page)
 
 /** Two walks may read the same rows, and the store must get the end of each only once. */
 const deletedSequences = new WeakMap<Part, Set<number>>()

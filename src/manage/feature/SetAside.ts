@@ -13,7 +13,7 @@ export interface SetAsideMessage {
   content(): string
 }
 
-/** What one message rule or Kafka source has set aside, at one moment. */
+/** A snapshot of the messages that one message rule or Kafka source has set aside. */
 export interface SetAside {
   readonly kind: "kafka_source" | "message_rule"
   readonly name: string

@@ -6,13 +6,12 @@ import { randomBytes } from "node:crypto"
 import { readRoundedJson } from "../../base/platform/json/readJson.ts"
 import type { Outgoing } from "../../broker/session/outgoing/Outgoing.ts"
 import { type Position, type WaitingMessage, waitingMessages } from "../../broker/session/outgoing/waitingMessages.ts"
-import { type DeliveryPage, hasMore } from "../../store/Engine.ts"
-import { awaitBatch } from "../../store/whenCommitted.ts"
+import { hasMore } from "../../store/Engine.ts"
 import { Invalid, type NotFound, refuse, type Refused } from "../errors.ts"
 import { nodeName, type Parts } from "../server/NodeParts.ts"
+import { readCommitted } from "./readCommitted.ts"
 
 const walkMillis = 700
-const readSeconds = 5
 /** Each step passes over the messages in memory. So a long queue there is walked in at most this many steps. */
 const maxStepsInMemory = 64
 
@@ -85,20 +84,12 @@ interface Walk {
 }
 
 const readPage = Effect.fnUntraced(
-  function* ({ services: { journal, reads } }: Parts<"services">, { durable }: Outgoing, at: Cursor, limit: number) {
+  function* ({ services }: Parts<"services">, { durable }: Outgoing, at: Cursor, limit: number) {
     if (durable === null || at.stored >= at.until) return { batch: Infinity, rows: [], hasMore: false }
-    const batch = journal.barrier()
-    yield* Effect.mapError(awaitBatch(journal, batch), ({ message }) => refuse(`the store fails: ${message}`))
-    const page = yield* Effect.callback<DeliveryPage>((resume) =>
-      reads.request({ session: durable.number, after: at.stored, limit, reply: (page) => resume(Effect.succeed(page)) })
-    )
+    const { batch, page } = yield* readCommitted(services, { session: durable.number, after: at.stored, limit })
     const rows = page.filter(({ sequence }) => sequence <= at.until)
     return { batch, rows, hasMore: rows.length > 0 && rows.length === page.length && hasMore(page, limit) }
-  },
-  Effect.timeoutOrElse({
-    duration: `${readSeconds} seconds`,
-    orElse: () => Effect.fail(refuse(`the store has not responded within ${readSeconds} seconds`))
-  })
+  }
 )
 
 /** Returns the sub-queue at the cursor, or else the next one. */

@@ -70,7 +70,7 @@ const fateFor = (session: EndingSession, reason: GiveUpReason): Fate | undefined
 /** The rows under which the store keeps the queues of ended sessions. */
 const keptRows = new WeakMap<EndingSession, SessionRow>()
 
-/** Ends the session in the store, and keeps its queue if its fate says so. Returns false if it does neither. */
+/** Replaces the session's row by one of dead letters, if its fate says so. Returns false if it changes nothing. */
 const keepsQueue = (session: EndingSession, subscriptions = session.subscriptions): boolean => {
   const { durable, services: { deadLetters, scheduler } } = session
   if (durable === null || durable.isOver || session.pending + session.inbox.messageCount === 0) return false
