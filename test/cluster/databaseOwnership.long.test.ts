@@ -64,6 +64,17 @@ const sendConnect = async (node: ClusteredBroker, options: ConnectOptions = {}, 
   return client
 }
 
+/** Holds the node's calls with this kind of change back. Returns the function that lets them reach the database. */
+const stall = (node: ClusteredBroker, kind: string) => {
+  const [{ table }, gate] = [ownershipOf(node).batches.options, Promise.withResolvers<void>()]
+  const change = table.change.bind(table)
+  table.change = (changes, token) =>
+    changes.some(({ _tag }) => _tag === kind)
+      ? Effect.andThen(Effect.promise(() => gate.promise), change(changes, token))
+      : change(changes, token)
+  return gate.resolve
+}
+
 describe.skipIf(missingPostgres)('cluster.ownership = "database"', () => {
   beforeAll(() => void (shared = PostgresDatabase.create()), 60_000)
   afterEach(() => cluster.stop())
@@ -192,18 +203,30 @@ describe.skipIf(missingPostgres)('cluster.ownership = "database"', () => {
     const nodes = await start()
     const [a, b, c] = nodes
     const former = await a.connect(5, { clientId: "panel" })
-    const [{ table }, gate] = [ownershipOf(b).batches.options, Promise.withResolvers<void>()]
-    const change = table.change.bind(table)
-    table.change = (changes, token) =>
-      changes.some(({ _tag }) => _tag === "Take")
-        ? Effect.andThen(Effect.promise(() => gate.promise), change(changes, token))
-        : change(changes, token)
+    const resume = stall(b, "Take")
     const panel = await b.connect(5, { clientId: "panel" })
     await former.expectRefused(0x8e)
     const rowsOfA = () => Effect.runPromise(a.broker.engine.owners.readOwn("", 10))
     await eventually("a has released the row", async () => (await rowsOfA()).length === 0)
-    gate.resolve()
+    resume()
     await until("the claim has ended", () => ownershipOf(b).counts.claims === 0)
+    await settled(nodes)
+    await panel.ping()
+    await c.connect(5, { clientId: "panel" })
+    await panel.expectRefused(0x8e)
+  })
+
+  it("a clean client stays if its claim reaches the database late, and gets a later token than its session", async () => {
+    const nodes = await start()
+    const [a, b, c] = nodes
+    const former = await a.connect(5, { clientId: "panel" })
+    const [resumeA, resumeB] = [stall(a, "Release"), stall(b, "Claim")]
+    const panel = await b.connect(5, { clientId: "panel" })
+    await former.expectRefused(0x8e)
+    await c.connect(5, { clientId: "raises the tokens" })
+    resumeB()
+    await settled([b])
+    resumeA()
     await settled(nodes)
     await panel.ping()
     await c.connect(5, { clientId: "panel" })

@@ -24,7 +24,7 @@ import { OwnerChecks } from "./OwnerChecks.ts"
 import { type ClaimCause, type ClaimParts, OwnerClaim } from "./OwnerClaim.ts"
 
 export interface DatabaseOwnershipOptions
-  extends Omit<OwnerBatchesOptions, "post">, Pick<ClaimParts, "databaseMillis">, CheckedMovesOptions {
+  extends Omit<OwnerBatchesOptions, "onWithdrawn" | "post">, Pick<ClaimParts, "databaseMillis">, CheckedMovesOptions {
   readonly lease: HeldLease
   /** True if this node sees most members, and none of them runs in this process. So another one can keep a will. */
   readonly isAmongOthers: () => boolean
@@ -68,7 +68,13 @@ export class DatabaseOwnership implements Ownership {
   constructor(takeover: Takeover, options: DatabaseOwnershipOptions) {
     this.takeover = takeover
     this.options = options
-    const batches = this.batches = new OwnerBatches({ ...options, post: takeover.post.bind(takeover) })
+    const batches = this.batches = new OwnerBatches({
+      ...options,
+      post: takeover.post.bind(takeover),
+      onWithdrawn: ({ _tag, clientId }, row) => {
+        if (_tag === "Claim" && row !== undefined) this.checks.takeAfterLateClaim(clientId, row)
+      }
+    })
     const checks = this.checks = new OwnerChecks({
       ...options,
       takeover,

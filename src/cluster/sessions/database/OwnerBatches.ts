@@ -10,6 +10,8 @@ export interface OwnerBatchesOptions extends PostingContext {
   readonly table: OwnerTable
   /** Called for the first failure in a row, and with undefined for the next response. */
   readonly onFailure: (failure: StoreFailure | undefined) => void
+  /** Gets the response to a change that was withdrawn too late, so that it has taken effect. */
+  readonly onWithdrawn: (change: OwnerChange, row: OwnerRow | undefined) => void
   readonly counts: { cluster_owner_batches_total: number; cluster_owner_changes_total: number }
 }
 
@@ -85,15 +87,15 @@ export class OwnerBatches {
   }
 
   private onResponse(batch: ReadonlyArray<Waiting>, rows: ReadonlyArray<OwnerRow | undefined>): void {
-    const { clock, counts, post } = this.options
+    const { clock, counts, onWithdrawn, post } = this.options
     this.askingSince = Infinity
     this.report(undefined)
     counts.cluster_owner_batches_total++
     counts.cluster_owner_changes_total += batch.length
-    batch.forEach(({ done, isWithdrawn }, index) => {
+    batch.forEach(({ change, done, isWithdrawn }, index) => {
       const row = rows[index]
       if (row !== undefined) clock.observe(row.token)
-      post(() => isWithdrawn?.() === true || done(row))
+      post(() => isWithdrawn?.() === true ? onWithdrawn(change, row) : done(row))
     })
   }
 

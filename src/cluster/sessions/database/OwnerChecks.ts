@@ -61,6 +61,18 @@ export class OwnerChecks {
     this.due.delete(clientId)
   }
 
+  /**
+   * The claim of a clean session that has begun without the database can still reach it. The row then has a later token
+   * than the session, and would refuse to enter it. So the node takes the row with that token, unless a later session has it.
+   */
+  takeAfterLateClaim(clientId: string, { began, node, token }: OwnerRow): void {
+    const session = this.options.sessions.get(clientId)
+    if (!this.unentered.has(clientId) || session?.expiryMillis !== 0 || began > session.move.token) return
+    this.cancel(clientId)
+    this.options.batches.add({ _tag: "Take", clientId, token, from: node, begins: true }, () => {})
+    this.add(clientId)
+  }
+
   tick(): void {
     this.startDue()
     this.sweep = forNext(this.sweep, maxChanges - this.open.size, (clientId) => this.add(clientId))
