@@ -92,11 +92,13 @@ export class Outcomes implements Task {
   tell(receipt: Receipt): boolean {
     const { id, publishedAt, receivers, request, telling: told = receipt.told, toldAt } = receipt
     if (request?.outcomeTopic === undefined) return true
-    const { node: { ownerRates, rules, scheduler: { now } }, receipts } = this
+    const { node: { journal, ownerRates, rules, scheduler: { now } }, receipts } = this
     const isKept = receipts.all.get(id) === receipt
     const isEnd = !isKept || receipts.isFinal(receipt)
     // Only another final outcome can correct a final one.
     if (told.startsWith(final) && !(isKept && isEnd)) return true
+    // The commit that is under way ends the receipt, so a slow disk causes no interim message.
+    if (!isEnd && receipt.open === 0 && receipt.batch > journal.committed) return false
     // Counting takes long in a large fan-out.
     const pauseMillis = interimMillis * Math.max(1, receivers.length / 10_000)
     if (!isEnd && now < Math.max(publishedAt, toldAt) + pauseMillis) return this.postpone(receipt)

@@ -1,15 +1,19 @@
 // An outcome message is a publish by the client that has asked for the receipt.
+import { Effect } from "effect"
 import { describe, expect, it, onTestFinished } from "vitest"
 import { defaultSettings } from "../../../src/app/settings/catalog.ts"
 import { ReceiptsService } from "../../../src/features/receipts/ReceiptsService.ts"
 import { Message } from "../../../src/mqtt/Message.ts"
+import { openMemory } from "../../../src/store/MemoryEngine.ts"
 import { withRequester } from "../../../src/store/migration/records/receipts.ts"
 import { usingBroker } from "../../broker/publish/rewriteBroker.ts"
 import { adminCall } from "../../support/adminCall.ts"
 import { BridgedBrokers } from "../../support/bridgedBrokers.ts"
 import { DurableBroker } from "../../support/durableBroker.ts"
+import { engineWith } from "../../support/engineWith.ts"
 import { eventually } from "../../support/eventually.ts"
 import { fromToml } from "../../support/fromToml.ts"
+import { startInnerBroker } from "../../support/innerBroker.ts"
 import { jumpClock } from "../../support/jumpClock.ts"
 import { addTenant, loginOf } from "../tenants/support.ts"
 import { durable, read, sleeper, start, subscriber } from "./receiptSupport.ts"
@@ -100,6 +104,34 @@ describe("an outcome message", () => {
       await eventually("all are done", () => [...receiptsOf(node).all.values()].every((one) => one.isChargedAsFinal))
       await client.expectNothing()
     })
+  })
+
+  it("comes once if only a slow commit holds its receipt up", async () => {
+    let commits: Array<() => void> | undefined
+    const slow = Effect.map(openMemory, (engine) =>
+      engineWith(engine, {
+        commit: (...all) =>
+          Effect.callback<void>((resume) => void (commits?.push(() => resume(Effect.void)) ?? resume(Effect.void)))
+            .pipe(Effect.andThen(() => engine.commit(...all)))
+      }))
+    const node = await startInnerBroker(undefined, slow)
+    onTestFinished(() => node.stop())
+    const client = await node.connect(5)
+    await client.subscribe("gate", 0)
+    commits = []
+    for (const topic of ["a", "b"]) {
+      await client.publish(topic, "", { properties: asking("gate") })
+      await eventually("the first commit has begun", () => commits.length === 1)
+    }
+    await client.ping()
+    jumpClock(node.broker, 1_000)
+    commits[0]()
+    const outcome = async () => JSON.parse((await client.receive("publish")).payload)
+    expect(await outcome()).toMatchObject({ topic: "a", is_final: true })
+    await eventually("the second commit has begun", () => commits.length === 2)
+    commits[1]()
+    commits = undefined
+    expect(await outcome()).toMatchObject({ topic: "b", is_final: true })
   })
 
   it("is deleted with the data of its user", async () => {
