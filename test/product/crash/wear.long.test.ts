@@ -43,12 +43,17 @@ it.runIf(canRecord)(
       }
     }
     await live(300)
-    const first = disk.steps
-    await live(1_000)
-    const { bytes, fdatasyncs, fsyncs } = disk.totalsSince(first)
+    // In a pause of 100 ms, a new store grows its file by room for several rounds. A busy machine can pause in any round.
+    const rounds = []
+    while (rounds.length < 3) {
+      const first = disk.steps
+      await live(1_000)
+      rounds.push(disk.totalsSince(first))
+    }
+    const [{ bytes, fdatasyncs, fsyncs }] = rounds.toSorted((one, other) => one.bytes - other.bytes)
     expect(fsyncs + fdatasyncs).toBeGreaterThanOrEqual(100)
     expect(fsyncs + fdatasyncs).toBeLessThan(150)
     if (fs.statfsSync(data).type === ext4) expect(fdatasyncs).toBeGreaterThanOrEqual(100)
-    expect(bytes).toBeLessThan(100 * 9_000)
+    expect(bytes).toBeLessThan(100 * 8_000)
   }
 )
