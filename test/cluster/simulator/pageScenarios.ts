@@ -137,6 +137,19 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
   "a clean start at each page leaves dead letters while the sender is down": startCleanAtEachPage(true),
   "the sender of a long queue crashes at each page": crashAtEachPage("sender"),
   "the receiver of a long queue crashes at each page": crashAtEachPage("receiver"),
+  "the sender of a long queue is down for longer than the session's expiry": async (stage) => {
+    const { a, b, world } = stage
+    const { assertComplete, client, fill } = await begin(stage)
+    client.terms = { ...client.terms, expirySeconds: 10 }
+    await stage.visit(client, a)
+    await fill()
+    client.connect("b")
+    await untilPage(stage, b, 2)
+    a.kill()
+    await world.advance(15_000)
+    a.start()
+    await assertComplete()
+  },
   "[MQTT5-4.6.0-6] a client returns to the sender of a long queue while the receiver restarts": async (stage) => {
     const { a, b } = stage
     const { assertComplete, client, fill, publish } = await begin(stage)

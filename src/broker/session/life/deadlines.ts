@@ -9,6 +9,12 @@ export interface TimedSession extends SessionWithWill, Timed {
   terminate(reasonCode: number, reason: string): void
 }
 
+/** The pause between two looks at a copy whose expiry has to wait, in ms. */
+const lookMillis = 1_000
+
+const endOf = (session: TimedSession, now: number): number =>
+  Math.max(deletionOf(session), session.inCluster?.mayBeNeeded === true ? now + lookMillis : -Infinity)
+
 export const onDeadline = (session: TimedSession): void => {
   if (session.isLeaving) return
   const { inCluster } = session
@@ -18,7 +24,7 @@ export const onDeadline = (session: TimedSession): void => {
     publishWill(session)
     session.save()
   }
-  if (deletionOf(session) <= now) return session.terminate(ReasonCode.Success, "")
+  if (endOf(session, now) <= now) return session.terminate(ReasonCode.Success, "")
   const retry = session.services.settings.session.retryIntervalMillis
   if (retries(session)) session.outgoing.retry(now - retry)
   setTimer(session)
@@ -34,7 +40,7 @@ const retries = ({ client, services }: TimedSession): boolean =>
 export const setTimer = (session: TimedSession): void => {
   const { scheduler, settings, wheel } = session.services
   const retryAt = retries(session) ? scheduler.now + settings.session.retryIntervalMillis : Infinity
-  const next = Math.min(deletionOf(session), session.lastWill?.dueAt ?? Infinity, retryAt)
+  const next = Math.min(endOf(session, scheduler.now), session.lastWill?.dueAt ?? Infinity, retryAt)
   cancelTimer(session)
   if (next !== Infinity && !session.isLeaving) session.timer = wheel.schedule(next, session)
 }

@@ -80,6 +80,14 @@ export class SessionMove {
       this.reconciler?.policy.sentCopiesMayServe === true
   }
 
+  /**
+   * True while this copy may have messages that the session on another node still lacks. That session may be in use, so
+   * this copy does not expire.
+   */
+  get mayBeNeeded(): boolean {
+    return (this.isOutdated || this.mayBeCopy) && this.reconciler?.isUnsettled === true
+  }
+
   /** True if the client has a later session. With a database, its connection record can say so before the row does. */
   get isSuperseded(): boolean {
     const { reconciler } = this
