@@ -252,32 +252,37 @@ export const watchLateSubscribers = Effect.fnUntraced(function* (
   return late
 })
 
-/** The response names the members that have durable subscriptions, each with the keys of its shared groups. */
-const durableMembers = requestKind<void, ReadonlyArray<readonly [string, ReadonlyArray<string>]>>("durable members", {
-  limitMillis: Infinity
-})
+type DurableMember = readonly [name: string, groups: ReadonlyArray<string>, epoch: number]
+
+/** The response names the members that have or may have durable subscriptions, with the keys of their shared groups. */
+const durableMembers = requestKind<void, ReadonlyArray<DurableMember>>("durable members", { limitMillis: Infinity })
 
 /** Like `expectMembers`, for gossip. The node asks each new peer, because its own store may be empty or outdated. */
 export const expectMembersOfPeers = (
   { cluster, membership, requests, routes: { members, routes } }: PreparedNode,
   late: LateSubscribers
 ) => {
-  // A member that has outlived this node may have got its first durable subscription since.
-  for (const { hasStore, name, status } of membership.absentRecords) {
-    if (status === "dead" || !hasStore || routes.hasDurable(name)) continue
-    members.expect(name)
-    members.remember(name, true)
+  // The epochs in which this node has seen members stop without a durable subscription.
+  const stoppedWithout = new Map<string, number>()
+  for (const { epoch, hasStopped, hasStore, name, status } of membership.absentRecords) {
+    if (!hasStore || routes.hasDurable(name)) continue
+    if (status !== "dead") {
+      // A member that has outlived this node may have got its first durable subscription since.
+      members.expect(name)
+      members.remember(name, true)
+    } else if (hasStopped) stoppedWithout.set(name, epoch)
   }
   requests.serveAtOnce(durableMembers, (_, respond) => {
-    const names = membership.all.map(({ name }) => name).filter((name) => routes.hasDurable(name))
-    respond(names.map((name) => [name, routes.table.groupsOf(routes.numberOf(name))]))
+    const durable = membership.all.filter(({ name }) => routes.hasDurable(name))
+    respond(durable.map(({ epoch, name }) => [name, routes.table.groupsOf(routes.numberOf(name)), epoch]))
   })
   const ask = (peer: string) =>
     // The response precedes the peer's routes, so a broken link asks again.
     requests.send(durableMembers, peer, undefined, (result) => {
-      for (const [name, groups] of "response" in result ? result.response : []) {
+      for (const [name, groups, epoch] of "response" in result ? result.response : []) {
         if (name === membership.self || routes.knows(name) || membership.table.get(name)?.status === "left") continue
-        late.named(name, peer)
+        // A peer that has stopped before that member only assumes its subscriptions.
+        if (epoch > (stoppedWithout.get(name) ?? -1)) late.named(name, peer)
         membership.rememberName(name)
         members.expect(name)
         members.remember(name, true)

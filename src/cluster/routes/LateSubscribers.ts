@@ -37,6 +37,7 @@ export class LateSubscribers implements BusPart {
   constructor(options: LateSubscribersOptions) {
     this.options = options
     this.isRecorded = options.hadMessagesBefore
+    options.routes.onCurrent.listen((name) => this.compare(name))
   }
 
   /** A peer names a member with durable subscriptions. Call this before this node expects that member. */
@@ -50,25 +51,25 @@ export class LateSubscribers implements BusPart {
   }
 
   linkDown({ name }: Peer): void {
-    this.tick()
     this.awaited.delete(name)
   }
 
   tick(): void {
-    const { hasMessages, journal, routes, routes: { table } } = this.options
-    if (!this.isRecorded && hasMessages()) {
-      this.isRecorded = true
-      journal.putRecordLazily(acknowledgedKind, "messages", new Uint8Array(1))
-    }
-    for (const [name, { groups, hadMessages, isDurable }] of this.awaited) {
-      if (!routes.knows(name)) continue
-      this.awaited.delete(name)
-      if (!hadMessages || !routes.hasDurable(name)) continue
-      // Any other member of a group has got its messages.
-      const isOnlyThere = (key: string) => table.group(key)?.nodes.length === 1 && table.group(key)?.local === undefined
-      const hasNewGroup = table.groupsOf(routes.numberOf(name)).some((key) => !groups.has(key) && isOnlyThere(key))
-      if (!isDurable || hasNewGroup) this.report(name, name)
-    }
+    const { hasMessages, journal } = this.options
+    if (this.isRecorded || !hasMessages()) return
+    this.isRecorded = true
+    journal.putRecordLazily(acknowledgedKind, "messages", new Uint8Array(1))
+  }
+
+  /** Only the first routes count. A later subscription, such as that of a session that moves there, misses nothing. */
+  private compare(name: string): void {
+    const [expected, { routes, routes: { table } }] = [this.awaited.get(name), this.options]
+    this.awaited.delete(name)
+    if (expected?.hadMessages !== true || !routes.hasDurable(name)) return
+    // Any other member of a group has got its messages.
+    const isOnlyThere = (key: string) => table.group(key)?.nodes.length === 1 && table.group(key)?.local === undefined
+    const isNew = (key: string) => !expected.groups.has(key) && isOnlyThere(key)
+    if (!expected.isDurable || table.groupsOf(routes.numberOf(name)).some(isNew)) this.report(name, name)
   }
 
   private expectedOf(name: string): Expected {

@@ -6,6 +6,7 @@
 import { Buffer } from "node:buffer"
 import { nextBeat } from "../../base/otp/beats.ts"
 import { getOrInsert } from "../../base/std/collections.ts"
+import { Signal } from "../../base/std/hooks.ts"
 import { RouteLevel } from "../../broker/router/RemoteRoutes.ts"
 import { type Bus, type BusPart, FrameKind, type MemberChange, type MembersListener, type Peer } from "../Bus.ts"
 import { RemoteTable } from "./RemoteTable.ts"
@@ -39,8 +40,6 @@ export interface RoutesOptions {
    * unreachable peer that has such a subscription.
    */
   readonly onDurable?: (name: string, hasDurable: boolean) => void
-  /** Called when this node's copy of a peer's set is at least as new as the link to that peer. */
-  readonly onCurrent?: (name: string) => void
   /**
    * Returns true while this node does not know the current sets of all nodes. A filter that a peer removes may then
    * have moved to another node, so it is kept until `release`.
@@ -111,6 +110,8 @@ const digestMillis = 10_000
 export class RouteExchange implements BusPart, MembersListener {
   readonly kinds = [FrameKind.RoutesDelta, FrameKind.RoutesDigest, FrameKind.RoutesRequest, FrameKind.RoutesWhole]
   readonly table: RemoteTable
+  /** This node's copy of a peer's set has become at least as new as the link to that peer. */
+  readonly onCurrent = new Signal<[name: string]>()
   private readonly bus: Bus
   private readonly own: AnnouncedFilters
   private readonly options: RoutesOptions
@@ -304,7 +305,7 @@ export class RouteExchange implements BusPart, MembersListener {
   private isNow(peer: PeerRoutes): void {
     if (peer.isCurrent) return
     peer.isCurrent = true
-    this.options.onCurrent?.(peer.name)
+    this.onCurrent.emit(peer.name)
   }
 
   private take(peer: PeerRoutes, key: string, state: number): void {

@@ -81,10 +81,10 @@ export const makeRouteParts = (options: ClusterRoutesOptions, routing: Routing) 
     own: routing,
     table,
     onDurable: (name, owed) => members.remember(name, owed),
-    onCurrent: () => forwarder.wake(),
     keepsRemoved: () => forwarder.isClosed,
     onFlush: (keys) => holders.changed(keys)
   })
+  routes.onCurrent.listen(() => forwarder.wake())
   const flush = () => {
     forwarder.flush()
     replaced.work()

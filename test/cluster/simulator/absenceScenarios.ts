@@ -241,6 +241,44 @@ export const absenceScenarios: Record<string, (stage: Stage) => Promise<void>> =
     assert.deepEqual(history.givenUp.map(({ member, node }) => `${node} ${member}`), ["d a"])
   },
 
+  "absence: a node that has seen a member stop without sessions raises no alert on the word of a peer": async (
+    stage
+  ) => {
+    const { a, b, c, history } = stage
+    await stop(stage, b)
+    await stop(stage, c)
+    await stop(stage, a)
+    await start(stage, a)
+    await publish(stage, a, "data", ["1"])
+    await start(stage, b)
+    await start(stage, c)
+    assert.deepEqual(history.givenUp, [])
+  },
+
+  "absence: it raises the alert if that member has run again since, and has got a session": async (stage) => {
+    const { a, b, c, history } = stage
+    await stop(stage, c)
+    await stop(stage, a)
+    await start(stage, c)
+    await sleeper(stage, c, "sub0", "data")
+    await stop(stage, b, c)
+    await start(stage, a)
+    await publish(stage, a, "data", ["1"])
+    await start(stage, b)
+    assert.deepEqual(history.givenUp.map(({ member, node }) => `${node} ${member}`), ["a c"])
+  },
+
+  "absence: a session that begins just after an older node has joined raises no alert": async (stage) => {
+    const { a, history, world } = stage
+    await publish(stage, a, "data", ["1"])
+    const d = new Machine("d", a.site)
+    d.process.clockError = -60_000
+    d.start()
+    while (d.broker === undefined) await world.advance(0.5)
+    await sleeper(stage, d, "sub0", "data")
+    assert.deepEqual(history.givenUp, [])
+  },
+
   "absence: a member does not bring back a retained message that was deleted longer than forget_after ago": async (
     stage
   ) => {
