@@ -26,8 +26,11 @@ export const lossReasons = [
 
 export type LossReason = (typeof lossReasons)[number]
 
-/** "sent" is for QoS 0. "moved": the holder has given its copy up, because the message goes on elsewhere. */
-export type DeliveryEvent = "in_flight" | "acknowledged" | "sent" | "moved" | LossReason
+/**
+ * "sent" is for QoS 0. "moved": the holder has given its copy up, because the message goes on elsewhere. "replaced": a
+ * newer message of its topic waits in its place, which is no loss.
+ */
+export type DeliveryEvent = "in_flight" | "acknowledged" | "sent" | "moved" | "replaced" | LossReason
 
 /** A session, or a part of the queue of a shared group. */
 export interface Holder {
