@@ -21,7 +21,14 @@ import { lossKind } from "../store/Loss.ts"
 import { openEngine } from "../store/openEngine.ts"
 import { memberStoreKind } from "../store/postgres/MemberStores.ts"
 import { moveReplicas } from "../store/replication/ReplicaFiles.ts"
-import { alertRecordKind, deadLetterKind, pluginStateKind, receiptKind, usageKind } from "../store/StoredState.ts"
+import {
+  alertRecordKind,
+  deadLetterKind,
+  pluginStateKind,
+  receiptArchiveKind,
+  receiptKind,
+  usageKind
+} from "../store/StoredState.ts"
 import { emptyStore } from "../store/transfer/emptyStore.ts"
 import { awaitBatch } from "../store/whenCommitted.ts"
 import { readStoredMember, storedMemberRecord } from "../store/workers/storedMember.ts"
@@ -98,7 +105,8 @@ const retire = Effect.fnUntraced(function* (engine: Engine, successor: Engine, l
 const copyOwnRecords = Effect.fnUntraced(function* (engine: Engine, successor: Engine) {
   const changes = growingChanges()
   let dropped = 0
-  for (const kind of [deadLetterKind, pluginStateKind, lossKind, alertRecordKind, usageKind, receiptKind]) {
+  const kinds = [deadLetterKind, pluginStateKind, lossKind, alertRecordKind, usageKind, receiptKind, receiptArchiveKind]
+  for (const kind of kinds) {
     const present = new Map<string, Uint8Array>()
     yield* eachRecord(successor, kind, ({ key, value }) => present.set(key, value))
     yield* eachRecord(engine, kind, (record) => {

@@ -138,14 +138,22 @@ export interface RequestOptions {
   readonly matchField?: string | undefined
 }
 
-export type ReceiptOutcome = "acknowledged" | "sent" | "in_flight" | "queued" | "lost" | "unknown"
+export type ReceiptOutcome =
+  | "acknowledged"
+  | "sent"
+  | "in_flight"
+  | "queued"
+  | "replaced"
+  | "cancelled"
+  | "lost"
+  | "unknown"
 
 /** It has the same fields as in the HTTP API. */
 export interface Receipt {
   readonly id: string
   readonly topic: string
   readonly published_at: string
-  readonly status: "acknowledged" | "waiting" | "unconfirmed" | "lost" | "no_subscribers"
+  readonly status: "acknowledged" | "waiting" | "unconfirmed" | "replaced" | "cancelled" | "lost" | "no_subscribers"
   /** True if no receiver waits any more. */
   readonly is_final: boolean
   /** The number of receivers with each outcome, and with each reason. */

@@ -28,9 +28,9 @@ export type LossReason = (typeof lossReasons)[number]
 
 /**
  * "sent" is for QoS 0. "moved": the holder has given its copy up, because the message goes on elsewhere. "replaced": a
- * newer message of its topic waits in its place, which is no loss.
+ * newer message of its topic waits in its place. "cancelled": its sender has taken it back. These two are no losses.
  */
-export type DeliveryEvent = "in_flight" | "acknowledged" | "sent" | "moved" | "replaced" | LossReason
+export type DeliveryEvent = "in_flight" | "acknowledged" | "sent" | "moved" | "replaced" | "cancelled" | LossReason
 
 /** A session, or a part of the queue of a shared group. */
 export interface Holder {

@@ -69,6 +69,8 @@ interface Events extends DeliveryTracker {
 
   /** No later step of `publish` refuses this message. It can come from any publisher on this node. */
   messageAccepted(message: Message): void
+  /** An access rule or a plugin has refused the message. */
+  messageDenied(message: Message): void
   /** The message of a client or a bridge was given to this number of sessions and other nodes. */
   published(message: Message, receivers: number, scheduler: TurnSource): void
   /** No client and no other node has got the message. */
@@ -96,6 +98,7 @@ export class Observers implements Record<keyof Events, unknown> {
   readonly unsubscribed: Call<"unsubscribed"> = null
   readonly clientEvent: Call<"clientEvent"> = null
   readonly messageAccepted: Call<"messageAccepted"> = null
+  readonly messageDenied: Call<"messageDenied"> = null
   readonly published: Call<"published"> = null
   readonly withoutReceiver: Call<"withoutReceiver"> = null
   readonly delivered: Call<"delivered"> = null

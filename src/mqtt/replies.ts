@@ -2,6 +2,7 @@
 import { Buffer, isUtf8 } from "node:buffer"
 import { Decimal, type Json, type JsonObject, scientificOf } from "../base/platform/json/Json.ts"
 import { JsonError, readJson } from "../base/platform/json/readJson.ts"
+import { parseSharedFilter, validateTopicFilter } from "./Topic.ts"
 
 /**
  * Access rules usually give a device and its callers one subtree. So the topic lies below that of the request, unless
@@ -9,6 +10,11 @@ import { JsonError, readJson } from "../base/platform/json/readJson.ts"
  */
 export const defaultReplyTopic = (requestTopic: string, token: string, prefix = ""): string =>
   prefix === "" ? `${requestTopic}/reply/${token}` : `${prefix.replace(/\/$/, "")}/${token}`
+
+export const replyFilterForm = "the reply topic has to be a topic name or a filter, without a prefix such as $share/"
+
+export const isReplyFilter = (text: string): boolean =>
+  text.isWellFormed() && validateTopicFilter(text) && parseSharedFilter(text)?.filter === text
 
 /** A command must not run long after its caller has given up. */
 export const expirySecondsOf = (waitMillis: number): number => Math.max(1, Math.ceil(waitMillis / 1_000))

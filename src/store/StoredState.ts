@@ -57,6 +57,8 @@ export const usageStoreKind = "usage_store"
 
 /** The records of features/receipts/StoredReceipts.ts. They move with a hand-over, but do not prevent a leave. */
 export const receiptKind = "receipt"
+/** The records of features/receipts/archive/Archive.ts. They move with their receipts. */
+export const receiptArchiveKind = "receipt_archive"
 
 /** The records of features/messageRules/DeadLetters.ts. */
 export const deadLetterKind = "set aside"

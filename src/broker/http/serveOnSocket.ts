@@ -3,10 +3,10 @@ import { Effect, type Scope } from "effect"
 import { tcp } from "../../base/platform/runtimeTcp.ts"
 import type { ListenFailed } from "../../base/platform/Tcp.ts"
 import { listenPrivately } from "../../base/platform/unixSocket.ts"
-import { uploadRequests } from "../../config/guard/filesFolder.ts"
 import type { HttpLimits } from "./HttpConnection.ts"
 import { HttpServer } from "./HttpServer.ts"
 import { allowParking, takePark } from "./parking.ts"
+import { socketBodies } from "./socketBodies.ts"
 
 const owner = { name: "owner", role: "administrator" }
 
@@ -16,7 +16,7 @@ const limits: HttpLimits = {
   maxRequests: 128,
   maxHeaderBytes: 16 * 1024,
   maxBodyBytes: 1024 * 1024,
-  largeBodies: uploadRequests,
+  largeBodies: socketBodies,
   maxBodyMemoryBytes: 128 * 1024 * 1024,
   requestMillis: 10_000,
   idleMillis: 5_000,

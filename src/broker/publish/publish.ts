@@ -101,7 +101,7 @@ export interface PublishParts {
     "admission" | "announce" | "batch" | "batchOf" | "beginSpan" | "isLasting" | "retained"
   >
   readonly counters: Counters
-  readonly observers: Pick<Observers, "messageAccepted" | "withoutReceiver">
+  readonly observers: Pick<Observers, "messageAccepted" | "messageDenied" | "withoutReceiver">
   readonly log: Pick<EventLog, "about">
 }
 
@@ -133,7 +133,11 @@ export const makePublish = (parts: PublishParts): Publish => {
     // 1. Access
     if (source.permissions !== null) {
       const decision = decisionOf(source.permissions, source.mountpoint, message)
-      if (!decision.allowed) return decision === awaited ? later : refusedWith(ReasonCode.NotAuthorized, decision)
+      if (!decision.allowed) {
+        if (decision === awaited) return later
+        observers.messageDenied?.(message)
+        return refusedWith(ReasonCode.NotAuthorized, decision)
+      }
       // [MQTT-4.6.0-6] [MQTT5-4.6.0-6] The client's earlier messages may still wait on other nodes.
       if (hooks.gate !== null && message.qos > 0 && source.ackMode !== AckMode.None) {
         if (hasDurableSubscriber(router.match(message.topicName))) {
@@ -158,6 +162,7 @@ export const makePublish = (parts: PublishParts): Publish => {
         if (outcome >= 0x80) {
           counters.messages_refused_total++
           hooks.messages?.refused(message, outcome, source)
+          observers.messageDenied?.(message)
         } else receipts?.dropped(arrived, source)
         return outcome < undecided ? refusedWith(outcome) : { ...refusedWith(outcome - undecided), isUndecided: true }
       }

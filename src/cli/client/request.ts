@@ -10,8 +10,16 @@ import { Property } from "../../mqtt/Properties.ts"
 import { type PropertyList, publishPropertiesOf } from "../../mqtt/propertyList.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { ReceivedPublish } from "../../mqtt/ReceivedPublish.ts"
-import { defaultReplyTopic, expirySecondsOf, fieldKey, jsonOfPayload, missingField } from "../../mqtt/replies.ts"
-import { validateTopicName } from "../../mqtt/Topic.ts"
+import {
+  defaultReplyTopic,
+  expirySecondsOf,
+  fieldKey,
+  isReplyFilter,
+  jsonOfPayload,
+  missingField,
+  replyFilterForm
+} from "../../mqtt/replies.ts"
+import { matches, validateTopicName } from "../../mqtt/Topic.ts"
 import { brokerOf, contentOf, propertiesOf, sessionOf, urlOf } from "./brokerOf.ts"
 import { type ClientArguments, UsageError } from "./ClientArguments.ts"
 import { limitWait, timedOut } from "./limitWait.ts"
@@ -50,14 +58,17 @@ const planOf = async (args: RequestArguments, warn: Warn) => {
   if (session.version !== 5 && named === undefined) throw new UsageError("MQTT 3 needs the reply topic: -e TOPIC")
   if (session.version !== 5 && receiptTopic !== undefined) throw new UsageError("--receipt needs MQTT 5")
   const token = randomBytes(12).toString("hex")
-  const replyTopic = checked("-e", named ?? defaultReplyTopic(topic, token))
-  if (receiptTopic !== undefined && [topic, replyTopic].includes(checked("--receipt", receiptTopic))) {
+  const replyTopic = named ?? defaultReplyTopic(topic, token)
+  if (!isReplyFilter(replyTopic)) throw new UsageError(`-e ${replyTopic}: ${replyFilterForm}`)
+  if (
+    receiptTopic !== undefined && (checked("--receipt", receiptTopic) === topic || matches(replyTopic, receiptTopic))
+  ) {
     throw new UsageError("--receipt needs a topic of its own")
   }
   const timeoutSeconds = args.integer("timeout", 1, 2_000_000)
   const correlationData = Buffer.from(given.correlationData ?? token)
   const defaults: PropertyList = [
-    [Property.ResponseTopic, replyTopic],
+    ...validateTopicName(replyTopic) ? [[Property.ResponseTopic, replyTopic] as const] : [],
     [Property.CorrelationData, correlationData],
     ...timeoutSeconds === undefined
       ? []
@@ -117,7 +128,7 @@ export const request = async (args: RequestArguments, warn: Warn): Promise<numbe
   let isWaiting = false
   let isOver = false
   // No Local would keep the request itself away, but MQTT 3 does not have that.
-  let expectsEcho = replyTopic === message.topic
+  let expectsEcho = matches(replyTopic, message.topic)
 
   const end = (code: number, line?: string): void => {
     if (!isOver && line !== undefined) warn(line)
@@ -132,8 +143,8 @@ export const request = async (args: RequestArguments, warn: Warn): Promise<numbe
     const correlationData = publishPropertiesOf(properties)?.correlationData
     if (correlationData !== undefined && !plan.correlationData.equals(correlationData)) return
     if (topic === receiptTopic && correlationData !== undefined) receipt = receiptText(payload)
-    if (topic !== replyTopic || !plan.matches(payload)) return
-    if (expectsEcho && payload.equals(message.payload)) return void (expectsEcho = false)
+    if (!matches(replyTopic, topic) || !plan.matches(payload)) return
+    if (expectsEcho && topic === message.topic && payload.equals(message.payload)) return void (expectsEcho = false)
     const time = performance.timeOrigin + performance.now()
     output.write(plan.format({ topic, payload, qos, retain, packetIdentifier, properties }, time, warn) ?? "")
     end(0)

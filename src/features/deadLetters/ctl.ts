@@ -19,7 +19,7 @@ import { asksPerson, previewFlags, withPreview } from "../../manage/preview/ctl.
 import { payloadText } from "../../manage/queues/ctl.ts"
 import type { Discarded, LetterPage, ReadQuery, ResendQuery, Resent } from "./api.ts"
 import { exportedLines, exportQuery } from "./exportedLines.ts"
-import { requireTimes } from "./requireTimes.ts"
+import { requireTimes } from "../../manage/ctl/requireTimes.ts"
 import { findCommand } from "./search/ctl.ts"
 import { addDiscarded, addResent, reasonText, stayLines } from "./texts.ts"
 

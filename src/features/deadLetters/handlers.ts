@@ -21,7 +21,7 @@ import { comparePlaces, endOf, type Entry, letterId, type Place, start } from ".
 import { resend } from "./resend.ts"
 import { discardSetAside, findSetAside, readSetAside, resendSetAside, setAsideRows } from "./setAside.ts"
 import { shownReceiver } from "./shownReceiver.ts"
-import { type Span, spanOf } from "./spanOf.ts"
+import { type Span, spanOf } from "../../manage/spanOf.ts"
 import { noneStayed, orderNote } from "./texts.ts"
 import { exclusively, isDoubtful, type Letter, walk } from "./walk.ts"
 

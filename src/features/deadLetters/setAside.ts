@@ -12,7 +12,7 @@ import { nodeName, type Parts } from "../../manage/server/NodeParts.ts"
 import { matches, validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { DiscardQuery, ListedEntry, ReadQuery, ResendQuery, ShownLetter } from "./api.ts"
 import { idOf } from "./Entry.ts"
-import type { Span } from "./spanOf.ts"
+import type { Span } from "../../manage/spanOf.ts"
 import { noneStayed, orderNote } from "./texts.ts"
 
 type Needs = Parts<"auditLog" | "currentSettings" | "extensions" | "journal" | "log" | "scheduler">

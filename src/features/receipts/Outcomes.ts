@@ -17,16 +17,20 @@ import type { Parts } from "../../manage/server/NodeParts.ts"
 import { operatorForbids } from "../../metrics/generalAlerts.ts"
 import { type Identity, Message } from "../../mqtt/Message.ts"
 import { reasonName } from "../../mqtt/ReasonCode.ts"
+import type { ReceiptView } from "./api.ts"
 import { circumstancesOf } from "./readReceipt.ts"
 import type { Receipt, ReceiptRequest } from "./Receipt.ts"
 import type { Receipts, ReceiptsNeeds } from "./Receipts.ts"
 import { type Requester, requesterOf, userNameOf } from "./Requester.ts"
-import { viewOf } from "./view.ts"
+import { summaryOf } from "./view.ts"
 
 /** A receipt that still waits gets an outcome message after this time, and then at most one in this time. In ms. */
 const interimMillis = 1_000
-const countsOnly = { seesNames: false, isConfined: true }
 const final = "final"
+
+/** The digests are in the store. So an outcome that is added later counts only if a receiver has it. */
+const digestOf = ({ counts: { cancelled, replaced, ...first }, is_final }: ReceiptView): string =>
+  (is_final ? final : "") + [...Object.values(first), ...cancelled + replaced > 0 ? [cancelled, replaced] : []].join()
 
 /** The outcome messages of one requester. It exists while they wait for access rules or plugins. */
 interface Line {
@@ -90,7 +94,7 @@ export class Outcomes implements Task {
    * A crash can repeat the last outcome message.
    */
   tell(receipt: Receipt): boolean {
-    const { id, publishedAt, receivers, request, telling: told = receipt.told, toldAt } = receipt
+    const { id, publishedAt, request, telling: told = receipt.told, toldAt } = receipt
     if (request?.outcomeTopic === undefined) return true
     const { node: { journal, ownerRates, rules, scheduler: { now } }, receipts } = this
     const isKept = receipts.all.get(id) === receipt
@@ -99,15 +103,13 @@ export class Outcomes implements Task {
     if (told.startsWith(final) && !(isKept && isEnd)) return true
     // The commit that is under way ends the receipt, so a slow disk causes no interim message.
     if (!isEnd && receipt.open === 0 && receipt.batch > journal.committed) return false
-    // Counting takes long in a large fan-out.
-    const pauseMillis = interimMillis * Math.max(1, receivers.length / 10_000)
-    if (!isEnd && now < Math.max(publishedAt, toldAt) + pauseMillis) return this.postpone(receipt)
+    if (!isEnd && now < Math.max(publishedAt, toldAt) + interimMillis) return this.postpone(receipt)
     // A receipt at the end of its retention cannot wait, so its message may leave the quota in debt.
     if (isKept && (this.inLine.has(receipt) || rules.lock !== undefined || ownerRates.isUsedUp(request.owner, now))) {
       return this.postpone(receipt)
     }
-    const view = viewOf(receipt, countsOnly, circumstancesOf(receipts, this.node, receipt))
-    const digest = `${view.is_final ? final : ""}${Object.values(view.counts).join()}`
+    const view = summaryOf(receipt, circumstancesOf(receipts, this.node, receipt))
+    const digest = digestOf(view)
     if (digest === told) return true
     receipt.toldAt = now
     return this.publish(receipt, { ...request, outcomeTopic: request.outcomeTopic }, JSON.stringify(view), digest)

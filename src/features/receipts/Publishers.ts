@@ -12,12 +12,15 @@ import { subjectOfSession, subjectText } from "../../broker/publish/storedSubjec
 import { isOfClient, shownClient } from "../../config/sessionIds.ts"
 import { messageOwner, verifiedUserName } from "../../metrics/ledger/Owner.ts"
 import type { Message } from "../../mqtt/Message.ts"
+import type { PublishProperties } from "../../mqtt/Packet.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
-import { receiptIdName, receiptRequestName, withReceiptId } from "../../mqtt/receiptId.ts"
+import { receiptIdName, receiptIdProperty, receiptRequestName, withReceiptId } from "../../mqtt/receiptId.ts"
 import { hasMoreBytes, validateTopicName } from "../../mqtt/Topic.ts"
 import { type Receipt, receiptIds, type ReceiptRequest } from "./Receipt.ts"
 import type { Receipts, ReceiptsNeeds } from "./Receipts.ts"
 import { nameOfPlugin } from "./Receiver.ts"
+
+type WithId = (properties: PublishProperties | null) => readonly [id: string, properties: PublishProperties]
 
 interface Wanted {
   readonly id: string | undefined
@@ -54,14 +57,18 @@ export class Publishers implements ReceiptHooks {
     this.newId = receiptIds(node.currentSettings.node.name)
   }
 
-  /** Within `publish`, a message may have this id in its properties. Nobody else knows the id by then. */
-  async expect<A>(author: string, publish: (id: string) => Promise<A>): Promise<A> {
-    const id = this.newId()
-    this.expected.set(id, author)
+  /** Within `publish`, `withId` gives the properties of a message the id of a new receipt, which nobody else knows. */
+  async expect<A>(author: string, publish: (withId: WithId) => Promise<A>): Promise<A> {
+    const ids: Array<string> = []
     try {
-      return await publish(id)
+      return await publish((properties) => {
+        const id = this.newId()
+        ids.push(id)
+        this.expected.set(id, author)
+        return [id, { ...properties, userProperties: [[receiptIdProperty, id], ...properties?.userProperties ?? []] }]
+      })
     } finally {
-      this.expected.delete(id)
+      for (const id of ids) this.expected.delete(id)
     }
   }
 
@@ -154,6 +161,7 @@ export class Publishers implements ReceiptHooks {
     this.expected.delete(id)
     this.accepted.delete(message)
     this.node.counters.receipts_total++
-    return this.receipts.begin(id, request)
+    // A message that a plugin has dropped has no id.
+    return this.receipts.begin(id, request, message.receiptId === undefined ? undefined : message)
   }
 }

@@ -3,9 +3,11 @@
 import { randomBytes } from "node:crypto"
 import type { Subject } from "../../access/rules/Rule.ts"
 import type { Timed, Timer } from "../../base/otp/TimerWheel.ts"
-import { increment } from "../../base/std/collections.ts"
+import { getOrInsert } from "../../base/std/collections.ts"
 import { fnv1a } from "../../base/std/hash.ts"
 import { noOwner, type Owner } from "../../metrics/ledger/Owner.ts"
+import type { Message } from "../../mqtt/Message.ts"
+import { Census } from "./Census.ts"
 import type { Receiver } from "./Receiver.ts"
 
 export interface ReceiptRequest {
@@ -24,7 +26,18 @@ export interface ReceiptRequest {
   readonly signer?: Subject["signer"]
 }
 
-/** A receipt lists this many receivers. Of further ones it keeps counts, once they have finished. */
+/** The finished receivers of a receipt that are only on disk (Archive.ts). */
+export interface Archived {
+  /** Their number for each state. */
+  readonly counts: Map<string, number>
+  /** The number and the size of their records. */
+  buckets: number
+  bytes: number
+  /** True if `counts` has receivers that no record names, as in a migrated receipt. Then no new receiver counts. */
+  readonly isPartial: boolean
+}
+
+/** A receipt shows this many receivers. If more than these have finished, they leave the memory. */
 export const maxListed = 100
 export const receiverBytes = 200
 const receiptBytes = 350
@@ -38,14 +51,19 @@ export class Receipt {
   /** By the broker's clock. */
   publishedAt: number
   receivers: Array<Receiver> = []
-  /** The finished receivers that are no longer listed, by their states. Once it is set, no new receiver counts. */
-  folded: Map<string, number> | undefined = undefined
+  archived: Archived | undefined = undefined
+  /** The message, until the receipt is first written. */
+  command: Message | undefined = undefined
+  /** The size of the record with the message, which a resend needs. 0: there is none. */
+  commandBytes = 0
   /** At least this many receivers were not followed, because the memory was full. */
   unfollowed = 0
   open = 0
   lost = 0
   /** The open receivers whose message is between two nodes. */
   underWay = 0
+  /** The receivers with `mayBeArchived`. */
+  unchecked = 0
   /** True if the message or a session has gone to another node. */
   isSpread = false
   /** Until this time a loss may be that of an old copy, and another node may report the message. */
@@ -66,6 +84,9 @@ export class Receipt {
   timer: Timer<Timed> | undefined = undefined
   timerAt = Infinity
   private byName: Map<string, Receiver> | undefined = undefined
+  /** Only a long list that has a reader gets these two. */
+  private byShownName: Map<string, Array<Receiver>> | undefined = undefined
+  private census: Census | undefined = undefined
 
   constructor(id: string, request: ReceiptRequest | undefined, publishedAt: number) {
     this.id = id
@@ -81,8 +102,13 @@ export class Receipt {
     return bytesOf(this.request) + this.receivers.length * receiverBytes
   }
 
+  get diskBytes(): number {
+    return this.commandBytes + (this.archived?.bytes ?? 0)
+  }
+
   get hasReceivers(): boolean {
-    return this.unfollowed > 0 || this.receivers.some(({ success }) => success !== "arrived")
+    return this.unfollowed > 0 || this.archived !== undefined ||
+      this.receivers.some(({ success }) => success !== "arrived")
   }
 
   find(name: string): Receiver | undefined {
@@ -91,46 +117,60 @@ export class Receipt {
     return (this.byName ??= new Map(receivers.map((one) => [one.name, one]))).get(name)
   }
 
+  /** The name "" finds the other nodes and the plugin, which stand for any receiver. */
+  named(shownName: string): ReadonlyArray<Receiver> {
+    const { receivers } = this
+    if (receivers.length <= 2 * maxListed) return receivers.filter((one) => keyOf(one) === shownName)
+    return (this.byShownName ??= Map.groupBy(receivers, keyOf)).get(shownName) ?? []
+  }
+
+  /** Returns receivers, each with the number of those that are like it. Its time does not grow with a long list. */
+  groups(committed: number): Iterable<readonly [Receiver, number]> {
+    const { receivers } = this
+    if (receivers.length <= 2 * maxListed) return receivers.map((one) => [one, 1] as const)
+    return (this.census ??= new Census(receivers)).groups(committed)
+  }
+
   add(receiver: Receiver): void {
     receiver.index = this.receivers.length
     if (receiver.index === 0) this.receivers = [receiver]
     else this.receivers.push(receiver)
     this.byName?.set(receiver.name, receiver)
+    if (this.byShownName !== undefined) getOrInsert(this.byShownName, keyOf(receiver), () => []).push(receiver)
     this.count(receiver, 1)
   }
 
-  count({ holdings, isLost, isOpen }: Receiver, sign: 1 | -1): void {
+  /** Call it with -1 before a change of the receiver, and with 1 after it. */
+  count(receiver: Receiver, sign: 1 | -1): void {
+    const { holdings, isOpen, mayBeArchived } = receiver
     if (isOpen && holdings.length === 0) this.underWay += sign
     if (isOpen) this.open += sign
-    else if (isLost) this.lost += sign
+    else if (receiver.isLost) this.lost += sign
+    if (mayBeArchived) this.unchecked += sign
+    this.census?.count(receiver, sign)
   }
 
   noteArrival({ at, success }: Receiver): void {
     if (success === "arrived") this.lastArrival = Math.max(this.lastArrival, at)
   }
 
-  /** True if folding would at least halve the list, or finish it. */
-  get isWorthFolding(): boolean {
-    const { open, receivers: { length } } = this
-    return length - open > maxListed && (open === 0 || length - open >= 2 * Math.max(open, maxListed))
+  /** True if archiving would at least halve the list, or finish it. The first failures stay in the list. */
+  get isWorthArchiving(): boolean {
+    const { lost, open, receivers: { length } } = this
+    const finished = length - open - Math.min(lost, maxListed)
+    return finished > maxListed && (open === 0 || finished >= 2 * Math.max(open, maxListed))
   }
 
-  /** Keeps the open receivers and the first finished ones, of which failures come first. */
-  fold(): void {
-    const folded = this.folded ??= new Map<string, number>()
-    const rank = ({ isOpen, success }: Receiver) => isOpen ? 0 : success === undefined ? 1 : 2
-    const groups = Map.groupBy(this.receivers.filter(({ success }) => success !== "arrived"), rank)
-    const finished = [...groups.get(1) ?? [], ...groups.get(2) ?? []]
-    for (const { state } of finished.slice(maxListed)) increment(folded, state)
-    this.keep([...finished.slice(0, maxListed), ...groups.get(0) ?? []])
-  }
-
-  keep(receivers: Array<Receiver>): void {
-    this.receivers = receivers
-    this.byName = undefined
-    receivers.forEach((one, index) => one.index = index)
+  /** Removes receivers from the list. */
+  retain(stays: (receiver: Receiver) => boolean | undefined): void {
+    this.byName = this.byShownName = this.census = undefined
+    this.receivers = this.receivers.filter((one) => stays(one) || void this.count(one, -1))
+    this.receivers.forEach((one, index) => one.index = index)
   }
 }
+
+const keyOf = (receiver: Receiver): string =>
+  receiver.kind === "node" || receiver.kind === "plugin" ? "" : receiver.shownName
 
 export const bytesOf = (request: ReceiptRequest | undefined): number => {
   const { author = "", by = "", correlationData = "", outcomeTopic = "", publisher = "", topic = "" } = request ?? {}

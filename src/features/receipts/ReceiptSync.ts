@@ -2,14 +2,15 @@
 // store until the home has committed them. A report has states, not events, so a repeated one does no harm.
 // The id names the first home only by a hash, and a leave moves receipts. So a node asks the members in turn.
 import { Effect } from "effect"
-import { getOrInsert } from "../../base/std/collections.ts"
+import { getOrInsert, sumOf } from "../../base/std/collections.ts"
+import { errorMessage } from "../../base/std/errors.ts"
 import { requestKind } from "../../cluster/requests/RequestKind.ts"
 import type { ClusteredNode } from "../../manage/cluster/ClusteredNode.ts"
 import { giveToFirst } from "../../manage/cluster/giveToFirst.ts"
 import { withRequester } from "../../store/migration/records/receipts.ts"
 import { awaitBatch, whenCommittedPaced } from "../../store/whenCommitted.ts"
-import type { ReceiptView } from "./api.ts"
-import { absentAmong, type AskHolders, type Question, readReceipt } from "./readReceipt.ts"
+import type { ArchiveRecords } from "./archive/Archive.ts"
+import { absentAmong } from "./readReceipt.ts"
 import { maxListed, prefixOf, Receipt } from "./Receipt.ts"
 import type { OtherNodes, Receipts, ReceiptsNeeds } from "./Receipts.ts"
 import type { Change, Receiver } from "./Receiver.ts"
@@ -19,6 +20,7 @@ import { readRow, type ReceiptRow, rowOf } from "./StoredReceipts.ts"
 type State = readonly [name: string, state: Change, age: number, reasonCode: number]
 type Report = readonly [id: string, states: ReadonlyArray<State>, unfollowed: number, isDoubtful: boolean]
 type Held = readonly [id: string, names: ReadonlyArray<string>]
+type Moved = readonly [id: string, row: ReceiptRow, archive?: ArchiveRecords]
 
 /** The response has the ids of which the node is not the home. */
 const reports = requestKind<ReadonlyArray<Report>, ReadonlyArray<string>>("receipt reports")
@@ -27,20 +29,18 @@ const holders = requestKind<ReadonlyArray<Held>, ReadonlyArray<ReadonlyArray<[st
   "receipt holders",
   { limitMillis: 1_000, maxDelayMillis: 0 }
 )
-const moved = requestKind<{ now: number; rows: ReadonlyArray<[string, ReceiptRow]> }, true>("moved receipts", {
+const moved = requestKind<{ now: number; rows: ReadonlyArray<Moved> }, true>("moved receipts", {
   limitMillis: 30_000
-})
-const reading = requestKind<Question, ReceiptView | null>("receipt", {
-  maxDelayMillis: 0,
-  maxOpen: 65_536,
-  maxForPeer: 65_536
 })
 
 const statesAtOnce = 2_000
 /** The time of a message and that of its receipt differ by less than this. */
 const clockMillis = 1_000
 const retryMillis = 500
-const responseMillis = 3_000
+/** The response to a change waits this long for the reports of that change, in ms. */
+const reportMillis = 3_000
+/** A receiver takes about this many bytes in the archive. */
+const rowBytes = 40
 
 interface Unreported {
   readonly receivers: Set<Receiver>
@@ -49,9 +49,9 @@ interface Unreported {
 }
 
 export class ReceiptSync implements OtherNodes {
+  readonly cluster: ClusteredNode
   private readonly receipts: Receipts
   private readonly node: ReceiptsNeeds
-  private readonly cluster: ClusteredNode
   private readonly unreported = new Map<Receipt, Unreported>()
   /** The receipts for each member that may be their home. One request at a time goes to each. */
   private readonly queues = new Map<string, Set<Receipt>>()
@@ -71,7 +71,6 @@ export class ReceiptSync implements OtherNodes {
     requests.serve(reports, (all, { peer }) => this.onReports(all, peer))
     requests.serve(holders, (all) => all.map((one) => this.onHolders(one)))
     requests.serve(moved, ({ now, rows }, { peer }) => this.onMoved(rows, this.now - now, peer))
-    requests.serve(reading, async (question, { signal }) => await this.readHere(question, signal) ?? null)
     for (const receipt of receipts.all.values()) if (receipt.request === undefined) this.reportAll(receipt)
   }
 
@@ -79,7 +78,7 @@ export class ReceiptSync implements OtherNodes {
     return this.node.scheduler.now
   }
 
-  private get members(): ReadonlyArray<string> {
+  get members(): ReadonlyArray<string> {
     return [...new Set([...this.cluster.routes.others(), ...this.cluster.links.peers.keys()])]
   }
 
@@ -101,7 +100,7 @@ export class ReceiptSync implements OtherNodes {
   }
 
   /** The likely home comes first. */
-  private candidates(id: string): ReadonlyArray<string> {
+  candidates(id: string): ReadonlyArray<string> {
     const isLikely = (name: string) => Number(id.startsWith(prefixOf(name)))
     return this.members.toSorted((one, other) => isLikely(other) - isLikely(one) || (one < other ? -1 : 1))
   }
@@ -224,9 +223,12 @@ export class ReceiptSync implements OtherNodes {
     queue.delete(receipt)
     this.unreported.delete(receipt)
     if (isOver) return
-    const held = receipt.receivers.filter(({ isHeldHere }) => isHeldHere)
-    if (held.length === 0) receipts.remove(receipt)
-    else if (receipt.receivers.length > 2 * held.length + maxListed) receipts.shorten(receipt, () => receipt.keep(held))
+    const held = sumOf(
+      [...receipt.groups(this.node.journal.committed)],
+      ([{ isHeldHere }, count]) => isHeldHere ? count : 0
+    )
+    if (held === 0) receipts.remove(receipt)
+    else if (receipt.receivers.length > 2 * held + maxListed) receipts.shorten(receipt, ({ isHeldHere }) => isHeldHere)
   }
 
   private async onReports(all: ReadonlyArray<Report>, peer: string): Promise<ReadonlyArray<string>> {
@@ -259,26 +261,23 @@ export class ReceiptSync implements OtherNodes {
 
   // --- readers -----------------------------------------------------------------------------------------------------
 
-  private readHere(question: Question, signal: AbortSignal | undefined): Promise<ReceiptView | undefined> {
-    const { askHolders, node, receipts } = this
-    return readReceipt({ askHolders, node, receipts }, question, signal)
-  }
-
-  /** Finds the home of a receipt. Without a view, `missing` has the members that may be its home. */
-  async read(question: Question, signal?: AbortSignal): Promise<ReceiptView | { missing: ReadonlyArray<string> }> {
-    const own = await this.readHere(question, signal)
-    if (own !== undefined) return own
-    const missing: Array<string> = []
-    const options = { limitMillis: question.waitMillis + responseMillis, ...signal && { signal } }
-    for (const peer of this.candidates(question.id)) {
-      const result = await this.cluster.requests.ask(reading, peer, question, options)
-      if ("response" in result && result.response !== null) return result.response
-      if ("error" in result && result.error !== "unsupported") missing.push(peer)
+  /** Resolves when the home has the changes of this node's receivers, or after a short time. */
+  async whenReported(id: string): Promise<void> {
+    const [receipt, until] = [this.receipts.all.get(id), this.now + reportMillis]
+    while (receipt !== undefined && this.unreported.has(receipt) && this.node.scheduler.refresh() < until) {
+      await new Promise((resolve) => setTimeout(resolve, 10))
     }
-    return { missing }
   }
 
-  private readonly askHolders: AskHolders = (receipt, names) => this.verify([[receipt, names]])
+  /** The other nodes that have copies of the message. */
+  holdersOf(receipt: Receipt): ReadonlySet<string> {
+    return new Set([...receipt.groups(this.node.journal.committed)].flatMap(([{ nodes }]) => nodes))
+  }
+
+  /** Returns since when the clients with these names are away, and corrects the receipt if a node has forgotten it. */
+  askHolders(receipt: Receipt, names: ReadonlyArray<string>): Promise<Array<[string, number]>> {
+    return this.verify([[receipt, names]])
+  }
 
   /** Asks the nodes that hold copies. The copies of a node that has left or lost its store are unknown from then on. */
   private async verify(
@@ -286,9 +285,7 @@ export class ReceiptSync implements OtherNodes {
   ): Promise<Array<[string, number]>> {
     const byNode = new Map<string, Array<(typeof all)[number]>>()
     for (const one of all) {
-      for (const node of new Set(one[0].receivers.flatMap(({ nodes }) => nodes))) {
-        getOrInsert(byNode, node, () => []).push(one)
-      }
+      for (const node of this.holdersOf(one[0])) getOrInsert(byNode, node, () => []).push(one)
     }
     const absences = await Promise.all(Array.from(byNode, async ([node, asked]) => {
       const result = this.members.includes(node)
@@ -320,28 +317,47 @@ export class ReceiptSync implements OtherNodes {
       let room = statesAtOnce
       for (const receipt of receipts.all.values()) {
         leaving.add(receipt)
-        if ((room -= 1 + receipt.receivers.length) <= 0) break
+        if ((room -= 1 + receipt.receivers.length + receipt.diskBytes / rowBytes) <= 0) break
       }
-      const batches = new Map(Array.from(leaving, (one) => [one, one.batch]))
-      const request = { now: this.now, rows: Array.from(leaving, (one): [string, ReceiptRow] => [one.id, rowOf(one)]) }
-      yield* giveToFirst(receivers(), (peer) => requests.ask(moved, peer, request)).pipe(
+      const batches = new Map<Receipt, number>()
+      yield* Effect.tryPromise({
+        try: () => this.readLeaving(batches),
+        catch: (error) => ({ message: errorMessage(error) })
+      }).pipe(
+        Effect.flatMap((rows) =>
+          giveToFirst(receivers(), (peer) => requests.ask(moved, peer, { now: this.now, rows }))
+        ),
         Effect.ensuring(Effect.sync(() => leaving.clear()))
       )
       for (const [receipt, batch] of batches) if (receipt.batch === batch) receipts.remove(receipt)
     }
   })
 
+  /** `batches` gets the last change of each receipt that the result has. */
+  private async readLeaving(batches: Map<Receipt, number>): Promise<ReadonlyArray<Moved>> {
+    const { archive } = this.receipts
+    const all: Array<Moved> = []
+    await archive.committed()
+    for (const receipt of this.leaving) {
+      // A row that names an archived receiver is older than the records that are read after it.
+      const row = rowOf(receipt)
+      batches.set(receipt, receipt.batch)
+      all.push([receipt.id, row, await archive.records(receipt)])
+    }
+    return all
+  }
+
   /** `offset` turns a time of the peer into one of this node. */
-  private async onMoved(rows: ReadonlyArray<[string, ReceiptRow]>, offset: number, peer: string): Promise<true> {
+  private async onMoved(rows: ReadonlyArray<Moved>, offset: number, peer: string): Promise<true> {
     const { cluster, node: { journal }, receipts } = this
     if (cluster.state !== "member") throw new Error("it leaves too")
-    for (const [id, row] of rows) {
+    for (const [id, row, records = []] of rows) {
       const theirs = readRow(new Receipt(id, undefined, 0), row)
       const own = receipts.all.get(id) ?? receipts.begin(id)
       theirs.request &&= withRequester(theirs.request)
       if (theirs.request !== undefined) receipts.becomeHome(own, theirs, offset)
       for (const receiver of theirs.receivers) this.merge(own, receiver, offset, peer)
-      own.folded ??= theirs.folded
+      receipts.takeArchive(own, theirs, records)
       receipts.touch(own)
     }
     await Effect.runPromise(awaitBatch(journal, journal.barrier()))

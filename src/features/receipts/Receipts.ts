@@ -7,17 +7,20 @@ import { Shares } from "../../base/std/Shares.ts"
 import type { Parts } from "../../manage/server/NodeParts.ts"
 import { thisNode } from "../../metrics/Alerts.ts"
 import { raisedBeside } from "../../metrics/generalAlerts.ts"
-import { type Owner, shownOwner } from "../../metrics/ledger/Owner.ts"
+import { noOwner, type Owner, shownOwner } from "../../metrics/ledger/Owner.ts"
 import { Tally } from "../../metrics/ledger/Tally.ts"
+import type { Message } from "../../mqtt/Message.ts"
 import { whenCommittedPaced } from "../../store/whenCommitted.ts"
 import { receiptsRefused } from "./alerts.ts"
+import { Archive, type ArchiveRecords } from "./archive/Archive.ts"
+import { Archiver } from "./archive/Archiver.ts"
 import { bytesOf, Receipt, type ReceiptRequest, receiverBytes } from "./Receipt.ts"
-import { type Change, type HolderId, Receiver } from "./Receiver.ts"
+import { type Change, type HolderId, outcomeOf, Receiver } from "./Receiver.ts"
 import { StoredReceipts } from "./StoredReceipts.ts"
 import { isVisibleTo } from "./view.ts"
 
 export type ReceiptsNeeds = Parts<
-  "counters" | "currentSettings" | "journal" | "log" | "scheduler" | "sessions" | "wheel"
+  "counters" | "currentSettings" | "engine" | "journal" | "log" | "scheduler" | "sessions" | "wheel"
 >
 
 /** The other nodes, as the receipts see them. ReceiptSync.ts implements it. */
@@ -46,8 +49,12 @@ const doubtMillis = 30_000
 const returnMillis = 3_000
 /** A message that takes longer to reach a node may have waited in an outbox, in ms. */
 const lateMillis = 1_000
-/** An open receipt folds its finished receivers at this age, when no copy can be on its way any more. In ms. */
-const foldingMillis = 60_000
+/** An open receipt archives its finished receivers at this age, when hardly any further one comes. In ms. */
+const archivingMillis = 60_000
+/** A receipt keeps a message up to this size for a resend. */
+export const maxCommandBytes = 16 * 1024
+/** A byte on disk counts as this much memory. */
+const diskWeight = 1 / 16
 const lookMillis = 1_000
 const expiredAtOnce = 2_000
 
@@ -56,11 +63,13 @@ export class Receipts implements Task, Timed {
   /** Gets each receipt of this home after the commit of a change. Returns false while its outcome message waits. */
   onSettled: (receipt: Receipt) => boolean = () => true
   readonly stored: StoredReceipts
+  readonly archive: Archive
   /** The oldest comes first. */
   readonly all = new Map<string, Receipt>()
   /** The open receivers of each holder on this node. */
   readonly held = new Map<number, Map<Receiver, Receipt>>()
   private readonly node: ReceiptsNeeds
+  private readonly archiver: Archiver
   private readonly waiting = new Tally()
   private readonly finalBytes = new Shares()
   private readonly finalByOwner = new Map<string | undefined, Set<Receipt>>()
@@ -69,13 +78,17 @@ export class Receipts implements Task, Timed {
   private readonly provisional = new Set<Receipt>()
   private readonly inDoubt = new Set<Receipt>()
   private readonly readers = new Map<Receipt, Set<() => void>>()
+  /** The owner with the most waiting receipts, as of the last refusal that has looked for it. */
+  private largest: { readonly owner: Owner; readonly at: number } = { owner: noOwner, at: -Infinity }
   private isDue = true
   private lookAt = Infinity
   private timer: ReturnType<ReceiptsNeeds["wheel"]["schedule"]> | undefined
 
   constructor(node: ReceiptsNeeds) {
     this.node = node
-    this.stored = new StoredReceipts(node.journal)
+    this.stored = new StoredReceipts(node.journal, (receipt) => this.keepCommand(receipt))
+    this.archive = new Archive(node)
+    this.archiver = new Archiver(this, node)
   }
 
   private get now(): number {
@@ -92,10 +105,27 @@ export class Receipts implements Task, Timed {
     return this.waiting.total + this.finalBytes.amount
   }
 
+  /** The records that are only on disk take at most a tenth of a small store. */
+  private sizeOf({ bytes, diskBytes }: Receipt): number {
+    if (diskBytes === 0) return bytes
+    const limitBytes = this.node.journal.enabled ? this.node.engine?.space?.limitBytes ?? 0 : 0
+    const weight = Math.min(1, Math.max(diskWeight, 20 * this.halfOfMemory / limitBytes))
+    return bytes + Math.ceil(weight * diskBytes)
+  }
+
   /** A refusal is counted. */
   admits(request: ReceiptRequest): boolean {
-    const isAdmitted = this.waiting.admits(request.owner, bytesOf(request) + receiverBytes, this.limitOfWaiting)
-    if (!isAdmitted) this.refuse(request.owner, "a message")
+    return this.hasRoom(request.owner, bytesOf(request) + receiverBytes, "a message")
+  }
+
+  /** Final receipts lend this much to those who find the waiting half full of the receipts of another owner. */
+  private get reserve(): number {
+    return this.halfOfMemory / 2
+  }
+
+  hasRoom(owner: Owner, bytes: number, what: string): boolean {
+    const isAdmitted = this.waiting.admits(owner, bytes, this.limitOfWaiting, this.reserve)
+    if (!isAdmitted) this.refuse(owner, what)
     return isAdmitted
   }
 
@@ -105,8 +135,14 @@ export class Receipts implements Task, Timed {
   }
 
   private refuse(owner: Owner, what: string): void {
-    const whose = shownOwner(owner) || "the operator"
-    this.reportRefusal(`${what} of ${whose}, because the waiting receipts have reached receipts.max_bytes`)
+    const nameOf = (one: Owner) => shownOwner(one) || "the operator"
+    if (this.now >= this.largest.at + lookMillis) {
+      let most = owner
+      for (const [one, bytes] of this.waiting.byOwner) if (bytes > this.waiting.of(most)) most = one
+      this.largest = { owner: most, at: this.now }
+    }
+    const holder = `Most of them belong to ${nameOf(this.largest.owner)}`
+    this.reportRefusal(`${what} of ${nameOf(owner)}, because the waiting receipts fill receipts.max_bytes. ${holder}`)
   }
 
   reportRefusal(cause: string): void {
@@ -132,7 +168,8 @@ export class Receipts implements Task, Timed {
   }
 
   private evict(): void {
-    while (this.finalBytes.amount > this.halfOfMemory) {
+    const lent = Math.min(this.reserve, Math.max(0, this.waiting.total - this.limitOfWaiting))
+    while (this.finalBytes.amount > this.halfOfMemory - lent) {
       const oldest = this.finalByOwner.get(this.finalBytes.largest.owner)?.values().next().value
       if (oldest === undefined) return
       this.node.counters.receipts_evicted_total++
@@ -143,8 +180,12 @@ export class Receipts implements Task, Timed {
   // --- changes -----------------------------------------------------------------------------------------------------
 
   /** Without a request, the receipt has its home on another node. */
-  begin(id: string, request?: ReceiptRequest): Receipt {
+  begin(id: string, request?: ReceiptRequest, command?: Message): Receipt {
     const receipt = new Receipt(id, request, this.now)
+    if (command !== undefined && command.end - command.start <= maxCommandBytes) {
+      command.detach()
+      receipt.command = command
+    }
     // The acknowledgement of the publisher waits for this change.
     if (request !== undefined) receipt.batch = this.node.journal.announce(true)
     this.enter(receipt)
@@ -152,10 +193,20 @@ export class Receipts implements Task, Timed {
     return receipt
   }
 
+  /** Most messages have arrived before their receipt is first written, and so are never kept. */
+  private keepCommand(receipt: Receipt): void {
+    const { command } = receipt
+    receipt.command = undefined
+    if (command === undefined || receipt.open + receipt.lost === 0) return
+    this.archive.putCommand(receipt, command)
+    this.stored.save(receipt)
+    this.charge(receipt, this.sizeOf(receipt), receipt.isChargedAsFinal)
+  }
+
   /** Takes a new or a restored receipt. */
   enter(receipt: Receipt): void {
     this.all.set(receipt.id, receipt)
-    this.charge(receipt, receipt.bytes, false)
+    this.charge(receipt, this.sizeOf(receipt), false)
     for (const receiver of receipt.receivers) {
       this.index(receipt, receiver)
       receipt.noteArrival(receiver)
@@ -169,14 +220,26 @@ export class Receipts implements Task, Timed {
     this.stored.remove(receipt)
     Object.assign(receipt, { request, told, publishedAt: publishedAt + offset })
     receipt.unfollowed = Math.max(receipt.unfollowed, unfollowed)
-    this.shorten(receipt, () => {
-      for (const one of receipt.receivers) {
-        if (isVisibleTo(receipt, one)) continue
-        this.unindex(one)
-        receipt.count(one, -1)
-      }
-      receipt.keep(receipt.receivers.filter((one) => isVisibleTo(receipt, one)))
-    })
+    this.shorten(receipt, (one) => isVisibleTo(receipt, one) || void this.unindex(one))
+  }
+
+  /** Takes the archive of a receipt that has moved here, unless an earlier try has brought one. */
+  takeArchive(receipt: Receipt, theirs: Receipt, records: ArchiveRecords): void {
+    const takesOutcomes = receipt.archived === undefined && theirs.archived !== undefined
+    this.archive.putRecords(receipt, records.filter(([part]) => takesOutcomes || part === "message"))
+    receipt.commandBytes ||= theirs.commandBytes
+    receipt.archived ??= theirs.archived
+    for (const one of takesOutcomes ? receipt.receivers : []) {
+      this.setUnchecked(receipt, one, theirs.find(one.name)?.mayBeArchived !== false)
+    }
+    this.charge(receipt, this.sizeOf(receipt), false)
+  }
+
+  setUnchecked(receipt: Receipt, receiver: Receiver, mayBeArchived: boolean): void {
+    receipt.count(receiver, -1)
+    receiver.mayBeArchived = mayBeArchived
+    receipt.count(receiver, 1)
+    this.touch(receipt, receiver)
   }
 
   remove(receipt: Receipt): void {
@@ -189,24 +252,26 @@ export class Receipts implements Task, Timed {
     this.provisional.delete(receipt)
     this.inDoubt.delete(receipt)
     this.stored.remove(receipt)
+    this.archive.remove(receipt)
     this.wakeReaders(receipt)
   }
 
   /** Finds or adds a receiver. Undefined: the receipt does not follow it. */
   receiverOf(receipt: Receipt, name: string): Receiver | undefined {
     const known = receipt.find(name)
-    if (known !== undefined || receipt.folded !== undefined) return known
+    if (known !== undefined || receipt.archived?.isPartial === true) return known
     const receiver = new Receiver(name)
     if (!isVisibleTo(receipt, receiver)) return undefined
-    // The first receiver was admitted with the request.
-    if (receipt.receivers.length > 0 && !this.waiting.admits(receipt.owner, receiverBytes, this.limitOfWaiting)) {
-      this.refuse(receipt.owner, "a further receiver")
+    receiver.mayBeArchived = receipt.archived !== undefined
+    // The first receiver was admitted with the request, and an archived one when it first came.
+    const isAdmitted = receipt.receivers.length === 0 || receiver.mayBeArchived
+    if (!isAdmitted && !this.hasRoom(receipt.owner, receiverBytes, "a further receiver")) {
       receipt.unfollowed++
       this.touch(receipt)
       return undefined
     }
     receipt.add(receiver)
-    this.charge(receipt, receipt.bytes, false)
+    this.charge(receipt, this.sizeOf(receipt), false)
     return receiver
   }
 
@@ -253,12 +318,12 @@ export class Receipts implements Task, Timed {
     }
   }
 
-  /** Shortens the list of a receipt. */
-  shorten(receipt: Receipt, change: () => void): void {
+  /** Removes receivers from the list of a receipt. */
+  shorten(receipt: Receipt, stays: (receiver: Receiver) => boolean | undefined): void {
     const { length } = receipt.receivers
-    change()
+    receipt.retain(stays)
     this.stored.saveAll(receipt, length)
-    this.charge(receipt, receipt.bytes, false)
+    this.charge(receipt, this.sizeOf(receipt), false)
   }
 
   // --- outcomes ----------------------------------------------------------------------------------------------------
@@ -281,7 +346,7 @@ export class Receipts implements Task, Timed {
   }
 
   isFinal(receipt: Receipt): boolean {
-    if (receipt.open > 0 || receipt.batch > this.node.journal.committed) return false
+    if (receipt.open + receipt.unchecked > 0 || receipt.batch > this.node.journal.committed) return false
     if (receipt.isChargedAsFinal || !this.isInDoubt(receipt)) return true
     return receipt.lost === 0 && receipt.hasReceivers && !this.mayGetReceivers(receipt)
   }
@@ -326,22 +391,29 @@ export class Receipts implements Task, Timed {
   }
 
   private settle(receipt: Receipt): void {
+    if (!this.node.journal.enabled) this.keepCommand(receipt)
     if (receipt.underWay > 0) this.giveUpUnreported(receipt)
     const isFinal = this.isFinal(receipt)
     if (receipt.batch > this.node.journal.committed) this.review(receipt)
     else if (isFinal || !this.isInDoubt(receipt)) this.inDoubt.delete(receipt)
     else this.reviewSoon(receipt, this.mayGetReceivers(receipt) ? this.provisional : this.inDoubt)
     this.wakeReaders(receipt)
-    if (receipt.isWorthFolding) {
-      if (isFinal || this.mayFold(receipt)) this.shorten(receipt, () => receipt.fold())
-      else if (!this.isInDoubt(receipt)) this.reviewSoon(receipt)
+    const { isWorthArchiving, publishedAt, unchecked } = receipt
+    if (unchecked > 0) this.archiver.check(receipt)
+    else if (isWorthArchiving && (isFinal || !this.isInDoubt(receipt))) {
+      if (isFinal || this.now >= publishedAt + archivingMillis) this.archiver.archive(receipt)
+      else this.reviewSoon(receipt)
     }
-    const isDone = this.onSettled(receipt) && isFinal
-    if (isDone !== receipt.isChargedAsFinal) this.charge(receipt, receipt.bytes, isDone)
+    // A long list counts as waiting until it is archived, because it would evict all other receipts.
+    const isDone = this.onSettled(receipt) && isFinal && !isWorthArchiving
+    if (isDone && receipt.lost === 0 && receipt.commandBytes > 0) this.dropCommand(receipt)
+    if (isDone !== receipt.isChargedAsFinal) this.charge(receipt, this.sizeOf(receipt), isDone)
   }
 
-  private mayFold(receipt: Receipt): boolean {
-    return this.now >= receipt.publishedAt + foldingMillis && !this.isInDoubt(receipt)
+  private dropCommand(receipt: Receipt): void {
+    for (const [state, count] of receipt.archived?.counts ?? []) if (count > 0 && outcomeOf(state) === "lost") return
+    this.archive.removeCommand(receipt)
+    this.stored.save(receipt)
   }
 
   /** Calls `wake` after each commit of a change, and at the end of the receipt. Returns a function that stops this. */

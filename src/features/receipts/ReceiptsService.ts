@@ -3,12 +3,17 @@ import { Context } from "effect"
 import { invariant } from "../../base/std/invariant.ts"
 import type { Parts } from "../../manage/server/NodeParts.ts"
 import type { Publishers } from "./Publishers.ts"
-import type { Receipts } from "./Receipts.ts"
+import type { Receipts, ReceiptsNeeds } from "./Receipts.ts"
 import type { ReceiptSync } from "./ReceiptSync.ts"
+import type { Denials } from "./replies/Denials.ts"
+import type { Turns } from "./Turns.ts"
 
 export interface NodeReceipts {
+  readonly node: ReceiptsNeeds & Parts<"groups" | "reads" | "router" | "topics">
   readonly receipts: Receipts
   readonly publishers: Publishers
+  readonly denials: Denials
+  readonly turns: Turns
   /** Undefined without a cluster. */
   sync?: ReceiptSync
 }

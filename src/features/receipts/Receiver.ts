@@ -1,7 +1,7 @@
 // The state of one message for one receiver: a session, a shared group, or the sessions of another node. Plain state.
 // A move or a broken link can leave several copies of the message, so the receiver lists their holders.
 // Invariants: an acknowledgement is never undone. A loss counts only while nobody holds a copy.
-import { kindOf } from "../../config/sessionIds.ts"
+import { kindOf, shownId } from "../../config/sessionIds.ts"
 import type { DeliveryEvent, LossReason } from "../../metrics/DeliveryTracker.ts"
 
 /** The number of a session or queue on this node, or the name of another node. */
@@ -11,16 +11,23 @@ export type Holding = readonly [holder: HolderId, copies: number]
 
 /**
  * The outcome cannot be learned. "restart": the copy was only in memory when its node crashed. "unreported": it has left
- * for another node, which has never reported it.
+ * for another node, which has never reported it. "cancelled_in_flight": it was cancelled after it had been sent.
  */
-type Unknown = "restart" | "unreported"
+const unknowns = ["restart", "unreported", "cancelled_in_flight"] as const
+type Unknown = (typeof unknowns)[number]
 
 /** "arrived" ends the way to another node. */
 export type Change = DeliveryEvent | Unknown | "queued" | "arrived"
 
-export const isUnknown = (state: string | undefined): state is Unknown => state === "restart" || state === "unreported"
-
 type Success = Extract<Change, "acknowledged" | "sent" | "arrived">
+
+/** The outcome of a receiver that waits no more. */
+export const outcomeOf = (state: string) =>
+  state === "acknowledged" || state === "sent" || state === "replaced" || state === "cancelled"
+    ? state
+    : unknowns.includes(state as Unknown)
+    ? "unknown"
+    : "lost"
 
 /** No session id and no key of a group has U+0000. */
 export const nameOfNode = (node: string): string => `\0${node}`
@@ -36,7 +43,11 @@ export class Receiver {
   holdings = noHoldings
   isInFlight = false
   success: Success | undefined = undefined
-  loss: LossReason | Unknown | undefined = undefined
+  loss: LossReason | Unknown | "cancelled" | "replaced" | undefined = undefined
+  /** True if a copy was sent with QoS 0, while another one may still be acknowledged. */
+  wasSent = false
+  /** True until the archive of its receipt has been searched for an earlier outcome of this receiver. */
+  mayBeArchived = false
   /** The code with which the client has refused the message. */
   reasonCode = 0
   /** False if a copy on this node is only in memory. */
@@ -71,7 +82,14 @@ export class Receiver {
   }
 
   get isLost(): boolean {
-    return this.success === undefined && !this.isOpen && !isUnknown(this.loss)
+    return this.success === undefined && !this.isOpen && outcomeOf(this.state) === "lost"
+  }
+
+  /** The name that the operator sees. Clients of two tenants can have the same one. */
+  get shownName(): string {
+    const { kind, name } = this
+    if (kind === "client") return shownId(name)
+    return kind === "bridge" || kind === "rule" ? name.split(":")[1] ?? name : name.replaceAll("\0", "")
   }
 
   get nodes(): ReadonlyArray<string> {
@@ -95,13 +113,21 @@ export class Receiver {
     if (change === "queued" || change === "in_flight") return this.hold(holder, change)
     this.release(holder, typeof holder === "string" ? Infinity : copies)
     if (change === "moved") return
-    if (change !== "acknowledged" && change !== "sent" && change !== "arrived") this.loss = change
-    // A message rule makes several results of one message, and its sink has to take them all.
-    else if (this.kind !== "rule" || (this.holdings.length === 0 && this.loss === undefined)) {
-      this.success = change
-      this.holdings = noHoldings
-      this.loss = undefined
-    }
+    const isLast = this.holdings.length === 0
+    if (change !== "acknowledged" && change !== "sent" && change !== "arrived") {
+      if (this.wasSent && isLast) this.succeed("sent")
+      else this.loss = change
+    } else if (this.kind === "rule") {
+      // A message rule makes several results of one message, and its sink has to take them all.
+      if (isLast && this.loss === undefined) this.succeed(change)
+    } else if (change === "sent" && !isLast) this.wasSent = true
+    else this.succeed(change)
+  }
+
+  private succeed(success: Success): void {
+    this.success = success
+    this.holdings = noHoldings
+    this.loss = undefined
   }
 
   private hold(holder: HolderId, change: "queued" | "in_flight"): void {

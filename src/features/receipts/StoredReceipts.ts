@@ -28,16 +28,19 @@ type Head = readonly [
   told: string,
   unfollowed: number,
   isSpread: boolean,
-  folded: ReadonlyArray<readonly [string, number]> | 0
+  archivedCounts: ReadonlyArray<readonly [string, number]> | 0,
+  commandBytes?: number,
+  archive?: readonly [buckets: number, bytes: number, isPartial: boolean] | 0
 ]
 
 /** A stored record, or a whole receipt on its way to another node. */
 export type ReceiptRow = readonly [receivers: ReadonlyArray<ReceiverRow>, head?: Head]
 
-const [inFlight, inMemory] = [1, 2]
+const [inFlight, inMemory, wasSent, mayBeArchived] = [1, 2, 4, 8]
 
 const rowOfReceiver = (one: Receiver): ReceiverRow => {
-  const flags = (one.isInFlight ? inFlight : 0) | (one.isStored ? 0 : inMemory)
+  const flags = (one.isInFlight ? inFlight : 0) | (one.isStored ? 0 : inMemory) |
+    (one.wasSent ? wasSent : 0) | (one.mayBeArchived ? mayBeArchived : 0)
   return [one.name, one.holdings, one.success ?? 0, one.loss ?? 0, one.reasonCode, one.at, one.expiresAt, flags]
 }
 
@@ -48,22 +51,34 @@ const receiverOf = ([name, holdings, success, loss, reasonCode, at, expiresAt, f
   receiver.loss = loss || undefined
   receiver.isInFlight = (flags & inFlight) !== 0
   receiver.isStored = (flags & inMemory) === 0
+  receiver.wasSent = (flags & wasSent) !== 0
+  receiver.mayBeArchived = (flags & mayBeArchived) !== 0
   return receiver
 }
 
 export const rowOf = (receipt: Receipt, from = 0, to = Infinity): ReceiptRow => {
-  const { folded, isSpread, publishedAt, receivers, request, told, unfollowed } = receipt
+  const { archived, commandBytes, isSpread, publishedAt, receivers, request, told, unfollowed } = receipt
   const rows = receivers.slice(from, to).map(rowOfReceiver)
-  return from > 0 ? [rows] : [rows, [request ?? 0, publishedAt, told, unfollowed, isSpread, folded ? [...folded] : 0]]
+  if (from > 0) return [rows]
+  const counts = archived === undefined ? 0 : [...archived.counts]
+  const archive = archived === undefined ? 0 : [archived.buckets, archived.bytes, archived.isPartial] as const
+  return [rows, [request ?? 0, publishedAt, told, unfollowed, isSpread, counts, commandBytes, archive]]
 }
 
 /** Adds the content of a row to a receipt. */
 export const readRow = (receipt: Receipt, [rows, head]: ReceiptRow): Receipt => {
   for (const row of rows) receipt.add(receiverOf(row))
   if (head === undefined) return receipt
-  const [request, publishedAt, told, unfollowed, isSpread, folded] = head
-  return Object.assign(receipt, { request: request || undefined, publishedAt, told, unfollowed, isSpread }, {
-    folded: folded === 0 ? undefined : new Map(folded)
+  const [request, publishedAt, told, unfollowed, isSpread, counts, commandBytes = 0, archive] = head
+  const [buckets, bytes, isPartial] = archive || [0, 0, true]
+  receipt.archived = counts === 0 ? undefined : { counts: new Map(counts), buckets, bytes, isPartial }
+  return Object.assign(receipt, {
+    request: request || undefined,
+    publishedAt,
+    told,
+    unfollowed,
+    isSpread,
+    commandBytes
   })
 }
 
@@ -78,9 +93,11 @@ export class StoredReceipts {
   /** The numbers of the changed records. */
   private readonly unsaved = new Map<Receipt, Set<number>>()
   private restored = new Map<string, { readonly publishedAt: number; readonly rows: Array<ReceiptRow> }>()
+  private readonly beforeWrite: (receipt: Receipt) => void
 
-  constructor(journal: Journal) {
+  constructor(journal: Journal, beforeWrite: (receipt: Receipt) => void) {
     this.journal = journal
+    this.beforeWrite = beforeWrite
     journal.beforeBatch(() => this.write())
   }
 
@@ -94,7 +111,7 @@ export class StoredReceipts {
   saveAll(receipt: Receipt, formerLength: number): void {
     this.remove(receipt, formerLength)
     this.save(receipt)
-    for (const receiver of receipt.receivers) this.save(receipt, receiver)
+    for (let at = 0; at < receipt.receivers.length; at += receiversPerRecord) this.save(receipt, receipt.receivers[at])
   }
 
   remove(receipt: Receipt, length = receipt.receivers.length): void {
@@ -106,6 +123,7 @@ export class StoredReceipts {
 
   private write(): false {
     for (const [receipt, numbers] of this.unsaved) {
+      this.beforeWrite(receipt)
       for (const number of numbers) {
         const row = rowOf(receipt, number * receiversPerRecord, (number + 1) * receiversPerRecord)
         this.journal.putRecordLazily(receiptKind, keyOf(receipt, number), Buffer.from(JSON.stringify(row)))

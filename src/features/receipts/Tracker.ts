@@ -67,7 +67,8 @@ export class Tracker implements DeliveryTracker {
     const number = this.numberOf(holder) ?? outbox
     const isHeld = receiver.kind === "group" ? receiver.isHeldHere : receiver.isHeldBy(number)
     if (!isHeld && event !== "acknowledged") return
-    this.receipts.apply(receipt, receiver, number, event, { reasonCode, isDoubtful: mayBeCopy(holder) })
+    const change = event === "cancelled" && receiver.isInFlight ? "cancelled_in_flight" : event
+    this.receipts.apply(receipt, receiver, number, change, { reasonCode, isDoubtful: mayBeCopy(holder) })
   }
 
   follows(holder: Holder): boolean {

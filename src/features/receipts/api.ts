@@ -1,16 +1,26 @@
-// The endpoints that publish a message with a receipt, and read a receipt.
+// The endpoints that publish messages with receipts, read receipts, and cancel or resend a message.
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
-import { alone } from "../../manage/combining.ts"
+import { alone, missing } from "../../manage/combining.ts"
 import { declared, group } from "../../manage/endpoint.ts"
-import { Invalid, NotFound } from "../../manage/errors.ts"
-import { MessageDenied, MessageInvalid, NewMessage, NotStored, publishers, TooFast } from "../../manage/messages/api.ts"
+import { Invalid, NotFound, Refused } from "../../manage/errors.ts"
+import {
+  MessageDenied,
+  MessageInvalid,
+  NewMessage,
+  NotStored,
+  PublishedMessage,
+  publishers,
+  TooFast
+} from "../../manage/messages/api.ts"
+import { pageFields, pageQuery, paging, tenantQuery } from "../../manage/pages.ts"
 import { maxWaitSeconds } from "./maxWaitSeconds.ts"
+import { outcomes, statuses } from "./outcomeNames.ts"
 
-const Outcome = Schema.Literals(["acknowledged", "sent", "in_flight", "queued", "lost", "unknown"])
+const Outcome = Schema.Literals(outcomes)
 export type Outcome = typeof Outcome.Type
 
-const Status = Schema.Literals(["acknowledged", "waiting", "unconfirmed", "lost", "no_subscribers"])
+const Status = Schema.Literals(statuses)
 export type Status = typeof Status.Type
 
 const ReceiverView = Schema.Struct({
@@ -39,7 +49,7 @@ const fields = {
   /** The number of receivers with each outcome, and with each reason. */
   counts: Schema.Record(Outcome, Schema.Int),
   reasons: Schema.Record(Schema.String, Schema.Int),
-  /** Up to 100 receivers, failures first. Only roles that may list clients get them. */
+  /** Up to 100 receivers, failures first. A role that may not list clients gets only the one that it has named. */
   receivers: Schema.optional(Schema.Array(ReceiverView))
 }
 
@@ -61,22 +71,62 @@ export const httpStatusOf: Readonly<Record<Status, number>> = {
   acknowledged: 200,
   waiting: 202,
   unconfirmed: 203,
+  replaced: 203,
+  cancelled: 203,
   lost: 424,
   no_subscribers: 424
 }
 
-const success = [200, 202, 203].map((status) => ReceiptView.pipe(HttpApiSchema.status(status)))
+/** The entries have the order of the messages. A message that the broker has refused has no receipt. */
+const ReceiptBatch = Schema.Struct({
+  receipts: Schema.Array(
+    Schema.Union([ReceiptView, Schema.Struct({ ...PublishedMessage.fields, message: Schema.String })])
+  )
+})
+
+const ReceiptsPage = Schema.Struct({ next: Schema.NullOr(Schema.String), missing, receipts: Schema.Array(ReceiptView) })
+export type ReceiptsPage = typeof ReceiptsPage.Type
+
+const ReceiversPage = Schema.Struct({ ...pageFields, receivers: Schema.Array(ReceiverView) })
+export type ReceiversPage = typeof ReceiversPage.Type
+
+const Changed = Schema.Struct({
+  /** The number of receivers for which the message was cancelled or sent again. */
+  changed: Schema.Int,
+  /** The number of those that still wait after a cancellation, or that have still lost the message after a resend. */
+  left: Schema.Int,
+  receipt: ReceiptView
+})
+export type Changed = typeof Changed.Type
+
+const withStatuses = <S extends Schema.Top>(schema: S, all: ReadonlyArray<number>) =>
+  all.map((status) => schema.pipe(HttpApiSchema.status(status)))
+
+const params = { id: Schema.String }
+const receiver = Schema.optional(Schema.String)
 
 const query = {
   /** In seconds. */
   wait: Schema.optional(Schema.FiniteFromString.check(Schema.isBetween({ minimum: 0, maximum: maxWaitSeconds }))),
-  receiver: Schema.optional(Schema.String)
+  receiver
 }
 
-const statuses =
-  `The status is 200 if all receivers have acknowledged the message, 202 if some still wait, 203 if an acknowledgement cannot come, as with QoS 0, and 424 if one has lost it or nobody is subscribed. With wait=SECONDS, at most ${maxWaitSeconds}, the response waits until no receiver waits. With receiver=NAME, only this receiver decides; that needs a role that may list clients.`
+const aboutStatuses =
+  `The status is 200 if all receivers have acknowledged the message, 202 if some still wait, 203 if an acknowledgement cannot come, as with QoS 0, and 424 if one has lost it or nobody is subscribed. With wait=SECONDS, at most ${maxWaitSeconds}, the response waits until no receiver waits. With receiver=NAME, only this receiver decides; an MQTT user may not name one.`
 
 const waits = { seconds: maxWaitSeconds, for: "the receivers" }
+
+const readers = ["administrator", "viewer", "publisher", "user"] as const
+const ownReceipts = "A tenant reaches only the receipts of its own messages."
+
+const change = {
+  params,
+  query: { receiver },
+  success: withStatuses(Changed, [200, 202]),
+  error: [NotFound, Invalid, Refused, ReceiptUnavailable]
+}
+const aboutChange = { roles: publishers, forTenants: ownReceipts, waits, combining: alone }
+const bySender = "Its sender and administrators may do that. receiver=NAME limits it to one receiver."
 
 export const ReceiptsApi = group("receipts", {
   prefix: "/api/v1/receipts",
@@ -85,29 +135,79 @@ export const ReceiptsApi = group("receipts", {
 }, [
   HttpApiEndpoint.post("publish", "/", {
     query,
-    payload: NewMessage,
-    success,
-    error: [NotDelivered, Invalid, MessageInvalid, MessageDenied, TooFast, NotStored]
+    payload: Schema.Union([NewMessage, Schema.Array(NewMessage)]),
+    success: withStatuses(Schema.Union([ReceiptView, ReceiptBatch]), [200, 202, 203]),
+    error: [NotDelivered, Invalid, MessageInvalid, MessageDenied, TooFast, NotStored, ReceiptUnavailable]
   }).pipe(declared({
-    summary: "Publish a message with a receipt",
-    description: `Publishes like POST /api/v1/publish, and responds with the receipt. ${statuses}`,
+    summary: "Publish one message or a list with receipts",
+    description:
+      `Publishes like POST /api/v1/publish, but with QoS 1 by default, and responds with the receipt. ${aboutStatuses} A list gets receipts, without the names of receivers, and the status of the worst of them.`,
     roles: publishers,
     forTenants: "Topics get the mount point of the tenant, and the receipt follows only the tenant's receivers.",
     unaudited: "messages are traffic, and would displace the changes",
     waits,
     combining: alone
   })),
+  HttpApiEndpoint.get("list", "/", {
+    query: {
+      ...tenantQuery,
+      /** A topic filter. */
+      topic: Schema.optional(Schema.String),
+      receiver,
+      status: Schema.optional(Status),
+      /** An age such as 1h, an ISO time, or a Unix time. */
+      since: Schema.optional(Schema.String),
+      until: Schema.optional(Schema.String),
+      /** The default is 100 and the maximum is 1,000. */
+      limit: pageQuery.limit,
+      after: pageQuery.after
+    },
+    success: ReceiptsPage,
+    error: [Invalid, NotFound, ReceiptUnavailable]
+  }).pipe(declared({
+    summary: "List receipts",
+    description:
+      "The latest come first. With receiver=NAME, that receiver decides the status, and each receipt has its outcome. Publishers and users get only their own receipts. next in the response is the value of after for the next page.",
+    roles: readers,
+    forTenants: ownReceipts,
+    waits: { seconds: 20, for: "the list" },
+    combining: alone
+  })),
   HttpApiEndpoint.get("show", "/:id", {
-    params: { id: Schema.String },
+    params,
     query,
-    success,
+    success: withStatuses(ReceiptView, [200, 202, 203]),
     error: [NotDelivered, NotFound, Invalid, ReceiptUnavailable]
   }).pipe(declared({
     summary: "Show a receipt",
-    description: `Publishers and users read only their own receipts, and get counts without names. ${statuses}`,
-    roles: ["administrator", "viewer", "publisher", "user"],
-    forTenants: "A tenant reads only the receipts of its own messages.",
+    description: `Publishers and users read only their own receipts, and get counts without names. ${aboutStatuses}`,
+    roles: readers,
+    forTenants: ownReceipts,
     waits,
     combining: alone
+  })),
+  HttpApiEndpoint.get("receivers", "/:id/receivers", {
+    params,
+    query: { ...pageQuery, outcome: Schema.optional(Outcome) },
+    success: ReceiversPage,
+    error: [NotFound, Invalid, ReceiptUnavailable]
+  }).pipe(declared({
+    summary: "List the receivers of a receipt",
+    description: `outcome selects those with one outcome. ${paging}`,
+    forTenants: ownReceipts,
+    waits: { seconds: 20, for: "the list" },
+    combining: alone
+  })),
+  HttpApiEndpoint.post("cancel", "/:id/cancel", change).pipe(declared({
+    summary: "Cancel a message for the receivers that still wait",
+    description:
+      `Deletes the message from their queues. ${bySender} The status is 202 if a receiver still waits, because the message is in flight to it, or its node is absent.`,
+    ...aboutChange
+  })),
+  HttpApiEndpoint.post("resend", "/:id/resend", change).pipe(declared({
+    summary: "Send a message again to the receivers that have lost it",
+    description:
+      `The same receipt follows it, and its expiry begins again. ${bySender} The status is 202 if a receiver is left out, as one that is no longer subscribed.`,
+    ...aboutChange
   }))
 ])

@@ -3,23 +3,16 @@ import { Effect, Layer } from "effect"
 import { addHooks, ownCluster } from "../../manage/feature/Extension.ts"
 import { parts } from "../../manage/feature/parts.ts"
 import { upkeepFailed } from "../../metrics/generalAlerts.ts"
+import { serveQuestions } from "./questions.ts"
 import { receiptsOn } from "./ReceiptsService.ts"
 import { ReceiptSync } from "./ReceiptSync.ts"
 
 export const layer = Layer.effectDiscard(Effect.gen(function* () {
   const cluster = yield* ownCluster
-  const node = yield* parts(
-    "counters",
-    "currentSettings",
-    "extensions",
-    "journal",
-    "log",
-    "scheduler",
-    "sessions",
-    "wheel"
-  )
-  const own = receiptsOn(node)
+  const own = receiptsOn(yield* parts("extensions"))
+  const { node } = own
   const sync = own.sync = own.receipts.others = new ReceiptSync(own.receipts, node, cluster)
+  serveQuestions(own, cluster)
   const changed = () => sync.membersChanged()
   cluster.cluster.add({ linkUp: changed })
   cluster.membership.listen({

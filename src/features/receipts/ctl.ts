@@ -1,16 +1,28 @@
 // `emqttd ctl publish` with receipts, and `emqttd ctl receipts`. The outcome decides the exit code.
-import { Effect } from "effect"
+import { Effect, Predicate } from "effect"
 import { Command } from "effect/cli"
 import { sumOf } from "../../base/std/collections.ts"
 import { parseDuration } from "../../base/std/Quantity.ts"
+import { counted } from "../../base/std/text.ts"
 import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
-import { namedArgument, switchFlag, textFlag } from "../../base/terminal/flags.ts"
+import {
+  choiceFlag,
+  listFlags,
+  namedArgument,
+  numberFlag,
+  switchFlag,
+  tenantFlag,
+  textFlag
+} from "../../base/terminal/flags.ts"
 import { aligned, plain, spanText } from "../../base/terminal/render.ts"
-import { ask, inHelp, print, wrongUsage } from "../../manage/ctl/subcommand.ts"
+import type { ApiCall } from "../../manage/ctl/NodeClient.ts"
+import { requireTimes } from "../../manage/ctl/requireTimes.ts"
+import { ask, inHelp, print, printPage, wrongUsage } from "../../manage/ctl/subcommand.ts"
 import { asRefused } from "../../manage/errors.ts"
 import { describedPublish, publishFlags, publishOnly, readPayload } from "../../manage/messages/ctl.ts"
-import type { NotDelivered, ReceiptView, Status } from "./api.ts"
+import type { NotDelivered, ReceiptUnavailable, ReceiptView, Status } from "./api.ts"
 import { maxWaitSeconds } from "./maxWaitSeconds.ts"
+import { outcomes, statuses } from "./outcomeNames.ts"
 import { countsText, outcomeText, receiverText, statusTexts } from "./texts.ts"
 
 const exitCodes: Readonly<Record<Status, number>> = {
@@ -18,12 +30,14 @@ const exitCodes: Readonly<Record<Status, number>> = {
   waiting: 3,
   lost: 4,
   no_subscribers: 4,
-  unconfirmed: 5
+  unconfirmed: 5,
+  replaced: 5,
+  cancelled: 5
 }
 
 const aboutExitCodes =
   "Exit code 0 if all receivers have acknowledged the message, 3 if some still wait, 4 if one has " +
-  "lost it or nobody is subscribed, and 5 if an acknowledgement cannot come, as with QoS 0."
+  "lost it or nobody is subscribed, and 5 if an acknowledgement cannot come, as with QoS 0 or a cancelled message."
 
 const waitFlags = {
   wait: textFlag("wait", "DURATION", "Wait up to this time for the receivers, as in 30s"),
@@ -46,15 +60,28 @@ const queryOf = (deadline: number, receiver: string | undefined) => {
 const viewOfError = ({ counts, id, is_final, published_at, reasons, receivers, status, topic }: NotDelivered) =>
   Effect.succeed<ReceiptView>({ id, topic, published_at, status, is_final, counts, reasons, receivers })
 
-const show = (id: string, deadline: number, receiver: string | undefined) =>
+/** Ends the command if the node that has the receipt is absent. */
+const askHome = <A, E>(call: ApiCall<A, E | ReceiptUnavailable>) =>
   Effect.flatMap(
     ask((api) =>
-      api.receipts.show({ params: { id }, query: queryOf(deadline, receiver) }).pipe(
-        Effect.catchTag("NotDelivered", viewOfError),
-        Effect.catchTag("ReceiptUnavailable", ({ message }) => Effect.succeed(message))
+      call(api).pipe(
+        Effect.map((response) => ({ response })),
+        Effect.catchIf(isUnavailable, ({ message }) => Effect.succeed(message))
       )
     ),
-    (found) => typeof found === "string" ? exitWith(ExitCode.Unavailable, [`emqttd: ${found}`]) : Effect.succeed(found)
+    (found) =>
+      typeof found === "string" ? exitWith(ExitCode.Unavailable, [`emqttd: ${found}`]) : Effect.succeed(found.response)
+  )
+
+const isUnavailable = (error: unknown): error is ReceiptUnavailable => Predicate.isTagged(error, "ReceiptUnavailable")
+
+const show = (id: string, deadline: number, receiver: string | undefined) =>
+  askHome((api) =>
+    Effect.catchTag(
+      api.receipts.show({ params: { id }, query: queryOf(deadline, receiver) }),
+      "NotDelivered",
+      viewOfError
+    )
   )
 
 const shown = {
@@ -85,7 +112,10 @@ export const publishCommand = Command.make(
   "publish",
   {
     ...publishFlags,
-    receipt: switchFlag("receipt", "Print what has become of the message for each receiver. --wait implies this"),
+    receipt: switchFlag(
+      "receipt",
+      "Print what has become of the message, whose default QoS is then 1. --wait implies this"
+    ),
     ...waitFlags
   },
   Effect.fnUntraced(function* ({ receipt, receiver, wait, ...flags }) {
@@ -93,7 +123,7 @@ export const publishCommand = Command.make(
     yield* deadlineOf(wait)
     const payload = yield* readPayload(flags)
     const deadline = yield* deadlineOf(wait)
-    const first = yield* ask((api) =>
+    const first = yield* askHome((api) =>
       api.receipts.publish({ payload, query: queryOf(deadline, receiver) }).pipe(
         Effect.catchTag("NotDelivered", viewOfError),
         Effect.catchTag(
@@ -102,16 +132,18 @@ export const publishCommand = Command.make(
         )
       )
     )
-    yield* conclude(first, deadline, receiver)
+    if ("id" in first) yield* conclude(first, deadline, receiver)
   })
 ).pipe(
-  describedPublish(`With a receipt: ${aboutExitCodes}`, ["emqttd ctl publish gate-3/command open --qos 1 --wait 30s"])
+  describedPublish(`With a receipt: ${aboutExitCodes}`, ["emqttd ctl publish gate-3/command open --wait 30s"])
 )
+
+const idArgument = namedArgument("id", "The id of the receipt")
 
 const showCommand = Command.make(
   "show",
   {
-    id: namedArgument("id", "The id of the receipt"),
+    id: idArgument,
     ...waitFlags
   },
   Effect.fnUntraced(function* ({ id, receiver, wait }) {
@@ -123,8 +155,98 @@ const showCommand = Command.make(
   Command.withShortDescription("Show what has become of a message")
 )
 
+const listCommand = Command.make(
+  "list",
+  {
+    topic: textFlag("topic", "FILTER", "Only messages whose topic matches this filter"),
+    receiver: textFlag("receiver", "NAME", "Only messages for this receiver, which then decides the status"),
+    tenant: tenantFlag("The tenant of the receiver. Without a receiver, only messages of this tenant"),
+    status: choiceFlag("status", statuses, "Only receipts with this status"),
+    since: textFlag("since", "TIME", "Only messages since an age such as 1h, or an ISO time"),
+    until: textFlag("until", "TIME", "Only messages before an age or an ISO time"),
+    limit: numberFlag("limit", "N", "Show at most this many receipts (default 100, at most 1,000)"),
+    after: listFlags.after
+  },
+  (query) =>
+    Effect.flatMap(
+      Effect.andThen(requireTimes(query), askHome((api) => api.receipts.list({ query }))),
+      (page) =>
+        print(page, ({ missing = [], next, receipts }) => [
+          ...aligned([
+            ["RECEIPT", "PUBLISHED", "TOPIC", "STATUS", "RECEIVERS"],
+            ...receipts.map((
+              one
+            ) => [one.id, shown.time(one.published_at), plain(one.topic), one.status, countsText(one)])
+          ]),
+          ...missing.map(({ node, reason }) => `the receipts of ${plain(node)} are missing: ${plain(reason)}`),
+          ...next === null ? [] : [`next page: --after ${next}`]
+        ])
+    )
+).pipe(
+  Command.withDescription("List receipts, the latest first"),
+  Command.withExamples([{ command: "emqttd ctl receipts list --receiver gate-3 --status lost --since 24h" }])
+)
+
+const receiversCommand = Command.make(
+  "receivers",
+  {
+    id: idArgument,
+    outcome: choiceFlag("outcome", outcomes, "Only receivers with this outcome"),
+    ...listFlags
+  },
+  ({ id, ...query }) =>
+    Effect.flatMap(
+      askHome((api) => api.receipts.receivers({ params: { id }, query })),
+      (page) =>
+        printPage({ ...page, rows: page.receivers }, {
+          field: "receivers",
+          headings: ["RECEIVER", "OUTCOME"],
+          cells: (one) => [plain(receiverText(one)), outcomeText(one, shown)]
+        })
+    )
+).pipe(Command.withDescription("List all receivers of a message with their outcomes"))
+
+const changeCommand = (verb: "cancel" | "resend", texts: { done: string; left: string; exitCode: number }) =>
+  Command.make(
+    verb,
+    { id: idArgument, receiver: textFlag("receiver", "NAME", "Only for this client, group or bridge") },
+    Effect.fnUntraced(function* ({ id, receiver }) {
+      const request = askHome((api) => api.receipts[verb]({ params: { id }, query: { receiver } }))
+      let last = yield* request
+      let { changed } = last
+      // One request works for a limited time. A further resend would also take those that have just lost the message again.
+      while (verb === "cancel" && last.changed > 0 && last.left > 0) changed += (last = yield* request).changed
+      yield* print({ ...last, changed }, ({ left, receipt }) => [
+        `${texts.done} ${counted(changed, "receiver")}`,
+        ...left === 0 ? [] : [`${texts.left}: ${left}`],
+        `receipt ${id}: ${countsText(receipt) || statusTexts[receipt.status]}`
+      ])
+      if (last.left > 0) return yield* exitWith(texts.exitCode, [])
+    })
+  )
+
+const cancelCommand = changeCommand("cancel", {
+  done: "cancelled for",
+  left: "in flight or out of reach",
+  exitCode: exitCodes.waiting
+}).pipe(
+  Command.withDescription(
+    "Delete a message from the queues in which it waits. Exit code 3 if a receiver may still get it."
+  ),
+  Command.withShortDescription("Cancel a message for the receivers that still wait")
+)
+
+const resendCommand = changeCommand("resend", {
+  done: "sent again to",
+  left: "not subscribed or out of reach",
+  exitCode: exitCodes.lost
+}).pipe(
+  Command.withDescription("Send a message again to the receivers that have lost it. Exit code 4 if one is left out."),
+  Command.withShortDescription("Send a message again to the receivers that have lost it")
+)
+
 export const receiptsCommand = Command.make("receipts").pipe(
   Command.withDescription("Follow published messages to their receivers"),
-  Command.withSubcommands([showCommand]),
+  Command.withSubcommands([listCommand, showCommand, receiversCommand, cancelCommand, resendCommand]),
   inHelp("Messages", 6)
 )

@@ -11,8 +11,10 @@ import { Outcomes } from "./Outcomes.ts"
 import { Publishers } from "./Publishers.ts"
 import { Receipts } from "./Receipts.ts"
 import { ReceiptsService } from "./ReceiptsService.ts"
+import { Denials } from "./replies/Denials.ts"
 import { sessionIdOfRequest, userNameOf } from "./Requester.ts"
 import { Tracker } from "./Tracker.ts"
+import { Turns } from "./Turns.ts"
 
 export const layer = Layer.effectContext(Effect.gen(function* () {
   const node = yield* parts(
@@ -22,6 +24,7 @@ export const layer = Layer.effectContext(Effect.gen(function* () {
     "counters",
     "currentSettings",
     "engine",
+    "groups",
     "isStillSuperuser",
     "journal",
     "leaks",
@@ -29,8 +32,10 @@ export const layer = Layer.effectContext(Effect.gen(function* () {
     "log",
     "losses",
     "ownerRates",
+    "reads",
     "removals",
     "rewriter",
+    "router",
     "rules",
     "scheduler",
     "sessions",
@@ -49,7 +54,9 @@ export const layer = Layer.effectContext(Effect.gen(function* () {
     receipts.enter(receipt)
     tracker.restored(receipt)
   }
+  const denials = new Denials(node)
   yield* observe(tracker)
+  yield* observe(denials)
   yield* decide("receipts", publishers)
   yield* addHooks({
     apply: (_, change) => Effect.sync(() => void (change !== undefined && receipts.lookAgain(scheduler.now))),
@@ -73,5 +80,5 @@ export const layer = Layer.effectContext(Effect.gen(function* () {
         }
       )
   })
-  return Context.make(ReceiptsService, { receipts, publishers })
+  return Context.make(ReceiptsService, { node, receipts, publishers, denials, turns: new Turns() })
 }))

@@ -6,11 +6,20 @@ export const statusTexts: Readonly<Record<Status, string>> = {
   acknowledged: "all receivers have acknowledged the message",
   waiting: "a receiver has not acknowledged the message yet",
   unconfirmed: "a receiver may have the message, but no acknowledgement can come",
+  replaced: "a newer message has replaced it in the queue of a receiver",
+  cancelled: "the message was cancelled for a receiver",
   lost: "a receiver has lost the message",
   no_subscribers: "nobody is subscribed"
 }
 
-type UnknownReason = "on_its_way" | "node_absent" | "restart" | "unreported" | "too_many" | "retention"
+type UnknownReason =
+  | "on_its_way"
+  | "node_absent"
+  | "restart"
+  | "unreported"
+  | "cancelled_in_flight"
+  | "too_many"
+  | "retention"
 
 export const reasonTexts: Readonly<Record<LossReason | UnknownReason, string>> = {
   expired: "the message expired",
@@ -34,6 +43,7 @@ export const reasonTexts: Readonly<Record<LossReason | UnknownReason, string>> =
   node_absent: "another node may have it, but has not reported it",
   restart: "the message was only in memory when the broker crashed",
   unreported: "it has left for another node, which has never reported it",
+  cancelled_in_flight: "it was cancelled after it had been sent, so it may have arrived",
   too_many: "too many receipts were waiting",
   retention: "the retention of the receipt has ended"
 }
@@ -48,6 +58,7 @@ export const outcomeText = (
   const code = reason_code === undefined ? "" : ` with 0x${reason_code.toString(16)} ${reason_name}`
   if (reason !== undefined) return `${outcome}: ${reasonText(reason)}${code}`
   if (outcome === "acknowledged") return `acknowledged after ${show.span(after_millis ?? 0)}`
+  if (outcome === "replaced") return "replaced by a newer message"
   if (outcome === "sent") return "sent with QoS 0, which has no acknowledgement"
   return outcome.replace("_", " ") + (offline_since === undefined ? "" : `: offline since ${show.time(offline_since)}`)
 }

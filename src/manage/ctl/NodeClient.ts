@@ -158,7 +158,7 @@ export class NodeClient {
       }).pipe(
         Effect.tap(({ missing }) => this.warnOf(missing)),
         Effect.map(({ response }) => HttpClientResponse.fromWeb(request, response)),
-        Effect.tap((response) => namesOtherNodes(response) ? checked("the node", response) : Effect.void),
+        Effect.tap((response) => needsCheck(response) ? checked("the node", response) : Effect.void),
         Effect.mapError((cause) =>
           new HttpClientError.HttpClientError({ reason: new HttpClientError.TransportError({ request, cause }) })
         )
@@ -184,8 +184,11 @@ export class NodeClient {
   }
 }
 
-const namesOtherNodes = ({ headers }: HttpClientResponse.HttpClientResponse): boolean =>
-  missingHeader in headers || leftOutHeader in headers
+/** The HTTP server refuses a request that is too large before it knows the endpoint, so none declares these statuses. */
+const tooLarge: ReadonlySet<number> = new Set([413, 414, 431])
+
+const needsCheck = ({ headers, status }: HttpClientResponse.HttpClientResponse): boolean =>
+  missingHeader in headers || leftOutHeader in headers || tooLarge.has(status)
 
 const noBytes = new Uint8Array(0)
 

@@ -151,7 +151,7 @@ const unreached = (url: string, { reason }: HttpClientError.HttpClientError): Re
 export const checked = Effect.fnUntraced(function* (url: string, response: HttpClientResponse.HttpClientResponse) {
   const { headers, request, status } = response
   const isJson = /^application\/json\b/i.test(headers["content-type"] ?? "")
-  if ((status >= 200 && status < 300) || (isJson && (status === 404 || status === 409))) {
+  if ((status >= 200 && status < 300) || (isJson && [404, 409, 424].includes(status))) {
     // A command that asks for the gaps of an export reports the missing nodes with them.
     for (const { node, reason } of "emqttd-gaps" in request.headers ? [] : listIn<Missing>(headers[missingHeader])) {
       yield* Console.error(`emqttd: ${plain(node)} has not responded: ${plain(reason)}`)

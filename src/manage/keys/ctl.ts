@@ -53,7 +53,9 @@ const add = Command.make("add", {
   ),
   topics: Flag.String("topic").pipe(
     Flag.withMetavar("FILTER"),
-    Flag.withDescription("A publisher may publish only to topics that match. Repeat the flag for several filters."),
+    Flag.withDescription(
+      "A publisher may publish to topics that match, and read replies there. Repeat the flag for several filters."
+    ),
     Flag.atLeast(0)
   ),
   lifetime: textFlag("for", "DURATION", `The key expires after this time, as in ${durations} (default: never)`)

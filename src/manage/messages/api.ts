@@ -31,7 +31,7 @@ export const NewMessage = Schema.Struct({
   payload: Schema.Union([Schema.String, Schema.Record(Schema.String, Schema.Any), Schema.Array(Schema.Any)]),
   /** The default is "text". */
   payload_encoding: Schema.optional(Schema.Literals(["text", "base64"])),
-  /** The default is 0. */
+  /** The default is 0, or 1 for a message with a receipt and for a request. */
   qos: Schema.optional(Schema.Literals([0, 1, 2])),
   retain: Schema.optional(Schema.Boolean),
   properties: Schema.optional(MessageProperties)

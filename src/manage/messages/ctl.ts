@@ -2,9 +2,11 @@
 import { Effect } from "effect"
 import { Command, Flag } from "effect/cli"
 import { Buffer } from "node:buffer"
+import { formatSize } from "../../base/std/Quantity.ts"
 import type { ExitWith } from "../../base/terminal/Exit.ts"
-import { namedArgument, optionalArgument, switchFlag } from "../../base/terminal/flags.ts"
-import { ask, inHelp, nodeClient, print } from "../ctl/subcommand.ts"
+import { choiceFlag, namedArgument, optionalArgument, switchFlag } from "../../base/terminal/flags.ts"
+import { maxSocketPayload } from "../../broker/http/socketBodies.ts"
+import { ask, inHelp, nodeClient, print, wrongUsage } from "../ctl/subcommand.ts"
 import { asRefused } from "../errors.ts"
 
 const standardInput = Effect.promise(async () => Buffer.concat(await Array.fromAsync<Uint8Array>(process.stdin)))
@@ -14,10 +16,8 @@ const levels = { "0": 0, "1": 1, "2": 2 } as const
 export const publishFlags = {
   topic: namedArgument("topic", "The topic, without wildcards"),
   message: optionalArgument("message", "The message (default: everything from standard input)"),
-  qos: Flag.Literals("qos", ["0", "1", "2"]).pipe(
-    Flag.withDescription("With 1 and 2 the command ends when the message is stored"),
-    Flag.withDefault("0"),
-    Flag.map((qos) => levels[qos])
+  qos: choiceFlag("qos", ["0", "1", "2"], "With 1 and 2 the command ends when the message is stored").pipe(
+    Flag.map((qos) => qos && levels[qos])
   ),
   retain: switchFlag("retain", "Keep the message for later subscribers. An empty message deletes the kept one.")
 }
@@ -25,15 +25,23 @@ export const publishFlags = {
 interface PublishFlags {
   readonly topic: string
   readonly message: string | undefined
-  readonly qos: 0 | 1 | 2
+  readonly qos: 0 | 1 | 2 | undefined
   readonly retain: boolean
 }
 
 /** Finds the node first, so that a wrong flag does not wait for the input. */
-export const readPayload = Effect.fnUntraced(function* ({ message, ...fields }: PublishFlags) {
+export const readPayload = Effect.fnUntraced(function* ({ message, qos, ...fields }: PublishFlags) {
   yield* nodeClient
   const bytes = message === undefined ? yield* standardInput : Buffer.from(message)
-  return { ...fields, payload: bytes.toString("base64"), payload_encoding: "base64" } as const
+  if (bytes.length > maxSocketPayload) {
+    return yield* wrongUsage(`the message has more than ${formatSize(maxSocketPayload)}. Publish it with: emqttd pub`)
+  }
+  return {
+    ...fields,
+    ...qos !== undefined && { qos },
+    payload: bytes.toString("base64"),
+    payload_encoding: "base64"
+  } as const
 })
 
 export const publishOnly = Effect.fnUntraced(function* (flags: PublishFlags) {

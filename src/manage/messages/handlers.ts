@@ -3,9 +3,11 @@
 import { Effect } from "effect"
 import { HttpServerRequest, HttpServerResponse } from "effect/http"
 import { sumOf } from "../../base/std/collections.ts"
+import type { QoS } from "../../mqtt/Packet.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import { CurrentPrincipal, type Principal } from "../Principal.ts"
 import type { Handlers } from "../server/Handlers.ts"
+import type { Parts } from "../server/NodeParts.ts"
 import { BodyError, deepestMessages, readJsonBody } from "../server/readJsonBody.ts"
 import type { MessagesApi, PublishedMessage } from "./api.ts"
 import { eventStream } from "./eventStream.ts"
@@ -17,7 +19,7 @@ import {
   type PublishingParts,
   publishMessages
 } from "./publishMessages.ts"
-import { FieldInvalid, readMessage, type RequestedMessage } from "./readMessages.ts"
+import { FieldInvalid, readMessage } from "./readMessages.ts"
 
 type Needs = EventStreamParts & PublishingParts
 
@@ -45,7 +47,8 @@ const streamRequest = async (node: Needs, request: Request, principal: Principal
   return eventStream(opened, (request.headers.get("accept") ?? "").includes("application/x-ndjson"), request.signal)
 }
 
-export const publishRequest = async (node: Needs, request: Request, principal: Principal): Promise<Response> => {
+/** Reads one message or a list. Returns the refusal if one of them is not valid. */
+export const readMessageList = async (node: Parts<"builtIn">, request: Request, defaultQoS?: QoS) => {
   const body = await readJsonBody(request, deepestMessages)
   if (body instanceof BodyError) {
     return refused(400, { reasonCode: ReasonCode.MalformedPacket, message: body.message })
@@ -57,21 +60,28 @@ export const publishRequest = async (node: Needs, request: Request, principal: P
     const message = `the list has ${list.length} messages, and http.max_publish_list allows ${most}`
     return refused(400, { reasonCode: ReasonCode.QuotaExceeded, message })
   }
-  let read: ReadonlyArray<RequestedMessage>
   try {
-    read = list.map((one, index) => readMessage(one, isList ? `messages[${index}]` : undefined))
+    const messages = list.map((one, index) => readMessage(one, isList ? `messages[${index}]` : undefined, defaultQoS))
+    return { isList, messages }
   } catch (error) {
     if (!(error instanceof FieldInvalid)) throw error
     return refused(400, { reasonCode: ReasonCode.MalformedPacket, message: error.message })
   }
-  const result = await publishMessages(node, read, principal)
-  if ("error" in result) {
-    const { error, index } = result
-    return refused(statusOf(error.reasonCode, error.retryAfterSeconds), {
-      ...error,
-      message: isList ? `messages[${index}]: ${error.message}` : error.message
-    })
-  }
+}
+
+/** The response if no message of the request was published. */
+export const refusedAll = ({ error, index }: { error: MessageError; index: number }, isList: boolean): Response =>
+  refused(statusOf(error.reasonCode, error.retryAfterSeconds), {
+    ...error,
+    message: isList ? `messages[${index}]: ${error.message}` : error.message
+  })
+
+export const publishRequest = async (node: Needs, request: Request, principal: Principal): Promise<Response> => {
+  const read = await readMessageList(node, request)
+  if (read instanceof Response) return read
+  const { isList, messages } = read
+  const result = await publishMessages(node, messages, principal)
+  if ("error" in result) return refusedAll(result, isList)
   const { results } = result
   const firstRefused = results.find(({ reasonCode }) => reasonCode >= 0x80)
   if (firstRefused !== undefined) {
@@ -88,7 +98,7 @@ export const publishRequest = async (node: Needs, request: Request, principal: P
 const json = (status: number, body: object, headers: Readonly<Record<string, string>> = {}): Response =>
   new Response(JSON.stringify(body), { status, headers: { "content-type": "application/json", ...headers } })
 
-const resultOf = ({ reasonCode, receivers }: PublishedResult): PublishedMessage => ({
+export const resultOf = ({ reasonCode, receivers }: PublishedResult): PublishedMessage => ({
   reason: reasonName(reasonCode),
   reason_code: reasonCode,
   receivers

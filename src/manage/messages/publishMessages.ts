@@ -203,7 +203,7 @@ class Publishing implements Task {
     message: Message,
     result: Acknowledgement
   ): void {
-    const { denied, isInDoubt, isUndecided, receivers } = result
+    const { denied, isInDoubt, isUndecided, quota, receivers } = result
     const reasonCode = reportedCode(result)
     const { node: { counters, log }, request: { principal: { subject } } } = this
     if (denied !== undefined) {
@@ -222,6 +222,8 @@ class Publishing implements Task {
       ? `${denied === undefined ? "a plugin" : "a source of access rules"} that checks the message has no result`
       : isInDoubt
       ? "the store has failed before the message was safe; it may still be delivered when the store works again"
+      : quota !== undefined
+      ? `the limit ${quota} is reached`
       : explanations[reasonCode]
     this.results[index] = { reasonCode, receivers, message: explanation ?? "" }
     if (--this.waiting > 0) return

@@ -23,14 +23,14 @@ export class FieldInvalid extends Error {
 const fields: ReadonlySet<string> = new Set(["topic", "payload", "payload_encoding", "qos", "retain", "properties"])
 
 /** `name` is the location of the message in the request, such as "messages[3]". Throws FieldInvalid. */
-export const readMessage = (json: unknown, name = "the message"): RequestedMessage => {
+export const readMessage = (json: unknown, name = "the message", defaultQoS: QoS = 0): RequestedMessage => {
   const invalid = (field: string, expected: string) => new FieldInvalid(`${field} of ${name} has to be ${expected}`)
   if (!isObject(json)) throw new FieldInvalid(`${name} has to be an object with topic and payload`)
   for (const field of Object.keys(json)) {
     if (fields.has(field)) continue
     throw new FieldInvalid(`${name} has the unknown field ${JSON.stringify(field.slice(0, 100))}`)
   }
-  const { payload, payload_encoding: encoding = "text", properties, qos = 0, retain = false, topic } = json
+  const { payload, payload_encoding: encoding = "text", properties, qos = defaultQoS, retain = false, topic } = json
   if (typeof topic !== "string" || !topic.isWellFormed()) throw invalid("topic", "a text in Unicode")
   // The subscribers get an object or a list as JSON, with all digits of its numbers.
   const text = encoding === "text" && (isObject(payload) || Array.isArray(payload)) ? writeJson(payload) : payload

@@ -1,26 +1,25 @@
 // Shows and deletes the messages in the queue of a session or a shared group.
 import { Effect } from "effect"
-import { stepsPerSlice } from "../../base/otp/inSlices.ts"
 import { BoundedMap } from "../../base/std/BoundedMap.ts"
 import { sumOf } from "../../base/std/collections.ts"
 import { groupKeyOf } from "../../broker/router/Queues.ts"
-import { GroupQueue } from "../../broker/session/groups/GroupQueue.ts"
 import type { Outgoing } from "../../broker/session/outgoing/Outgoing.ts"
 import { deleteWaiting, isDeletable, type WaitingMessage } from "../../broker/session/outgoing/waitingMessages.ts"
 import type { LogFields } from "../../metrics/EventLog.ts"
 import { matches, validateTopicFilter } from "../../mqtt/Topic.ts"
-import { Invalid, NotFound, refuse, type Refused } from "../errors.ts"
+import { Invalid, NotFound, type Refused } from "../errors.ts"
 import { shownMessage } from "../messages/shownMessage.ts"
 import { deletionOf } from "../preview/asOf.ts"
 import { Author } from "../Principal.ts"
 import { reservedTopics } from "../reservedTopics.ts"
 import { type Scope, scopeOf } from "../Scope.ts"
 import { awaitDisk, changedNothing, type Handlers, logRequest } from "../server/Handlers.ts"
-import { type Parts, runInSlices } from "../server/NodeParts.ts"
-import { askSession, findSession, noSession } from "../sessions/handlers.ts"
+import type { Parts } from "../server/NodeParts.ts"
+import { findSession } from "../sessions/handlers.ts"
 import type { QueueDeletionQuery, QueuedMessage, QueueQuery, QueuesApi } from "./api.ts"
 import { requireAllMembers, seesQueue } from "./groupOwnership.ts"
 import { discardKept, listKept, resumeKept } from "./keptQueues.ts"
+import { queueOfGroup, queueOfSession } from "./queueTurns.ts"
 import {
   type Cursor,
   cursorBefore,
@@ -89,24 +88,7 @@ const sessionQueue = (node: Parts<"sessions">, scope: Scope, clientId: string): 
   fields: { client_id: clientId },
   scope,
   isWhole: true,
-  inTurn: Effect.fnUntraced(function* <A>(run: (subQueues: ReadonlyArray<Outgoing>) => A) {
-    const session = yield* findSession(node, clientId)
-    const gone = Effect.suspend(() => new NotFound({ message: noSession(clientId) }))
-    const step = (): Effect.Effect<A, NotFound | Refused> => {
-      // The node that has the client's newer session responds.
-      if (session.inCluster?.isOutdated === true) return gone
-      if (session.isLeaving || session.movedMessages?.isHolding === true) {
-        return Effect.fail(refuse("the session is moving to another node. Try again."))
-      }
-      // An idle session must not get an `Outgoing`.
-      return Effect.succeed(run(session.pending + session.inbox.messageCount === 0 ? [] : [session.outgoing]))
-    }
-    return yield* Effect.flatten(
-      askSession<Effect.Effect<A, NotFound | Refused>>((respond) =>
-        session.command({ _tag: "Step", run: () => respond(step()), onEnded: () => respond(gone) })
-      )
-    )
-  })
+  ...queueOfSession(Effect.suspend(() => findSession(node, clientId)))
 })
 
 const groupQueue = Effect.fnUntraced(
@@ -125,14 +107,12 @@ const groupQueue = Effect.fnUntraced(
     const found = node.services.groups.get(key)
     const isSeen = found !== undefined && seesQueue(scope, found)
     if (isSeen && isDeletion) yield* requireAllMembers(node, scope, found)
-    const inTurn: Queue["inTurn"] = (run) =>
-      runInSlices(node, function* () {
-        yield stepsPerSlice
-        const queue = isSeen ? node.services.groups.get(key) : undefined
-        // Messages that members have given back are older than those of the main sub-queue.
-        return run(queue instanceof GroupQueue ? queue.subQueues.all.map(({ outgoing }) => outgoing).reverse() : [])
-      })
-    return { fields: { topic_filter: key }, isWhole: false, scope, inTurn }
+    return {
+      fields: { topic_filter: key },
+      isWhole: false,
+      scope,
+      ...queueOfGroup(node.services, isSeen ? key : undefined)
+    }
   }
 )
 
@@ -175,7 +155,7 @@ const show = Effect.fnUntraced(
       return undefined
     }
     const pageSize = filter === undefined ? Math.ceil(limit) + 1 : searchedAtOnce
-    const next = from && (yield* walkQueue(node, queue, { from, pageSize, isChange: false, take }))
+    const next = from && (yield* walkQueue(node.services, queue, { from, pageSize, isChange: false, take }))
     return { total, messages, next: cursorText(node, next) }
   }
 )
@@ -247,7 +227,7 @@ const remove = Effect.fnUntraced(
     })
     const walk = from === null
       ? Effect.succeed(null)
-      : walkQueue(node, queue, { from, pageSize: id === undefined ? searchedAtOnce : 1, isChange, take })
+      : walkQueue(node.services, queue, { from, pageSize: id === undefined ? searchedAtOnce : 1, isChange, take })
     const next = yield* Effect.onExit(walk, () => audit)
     if (next !== null && deletion !== undefined) deletions.set(nameAt(next), deletion)
     if (hasChanged()) yield* awaitDisk(node)

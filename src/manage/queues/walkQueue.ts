@@ -84,9 +84,9 @@ interface Walk {
 }
 
 const readPage = Effect.fnUntraced(
-  function* ({ services }: Parts<"services">, { durable }: Outgoing, at: Cursor, limit: number) {
+  function* (node: Parts<"journal" | "reads">, { durable }: Outgoing, at: Cursor, limit: number) {
     if (durable === null || at.stored >= at.until) return { batch: Infinity, rows: [], hasMore: false }
-    const { batch, page } = yield* readCommitted(services, { session: durable.number, after: at.stored, limit })
+    const { batch, page } = yield* readCommitted(node, { session: durable.number, after: at.stored, limit })
     const rows = page.filter(({ sequence }) => sequence <= at.until)
     return { batch, rows, hasMore: rows.length > 0 && rows.length === page.length && hasMore(page, limit) }
   }
@@ -106,29 +106,31 @@ const enter = (subQueues: ReadonlyArray<Outgoing>, at: Cursor) => {
 }
 
 /** Returns the cursor for the next request, or null at the end. */
-export const walkQueue = Effect.fnUntraced(function* (node: Parts<"services">, queue: Queue, walk: Walk) {
-  const { scheduler } = node.services
-  const deadline = scheduler.refresh() + walkMillis
-  let cursor = walk.from
-  let isOver = false
-  for (let steps = 0;; steps++) {
-    const entered = yield* queue.inTurn((subQueues) => enter(subQueues, cursor))
-    if (entered === undefined) return null
-    const { at, subQueue } = entered
-    if (isOver || (steps > 0 && scheduler.refresh() > deadline)) return at
-    const page = yield* readPage(node, subQueue, at, walk.pageSize)
-    cursor = yield* queue.inTurn((subQueues): Cursor => {
-      if (!subQueues.includes(subQueue) || (walk.isChange && subQueue.backlog?.isCurrentAt(page.batch) === false)) {
-        return at
-      }
-      const limit = Math.max(walk.pageSize, Math.ceil(subQueue.queue.size / maxStepsInMemory))
-      const { messages, next } = waitingMessages(subQueue, at, page, limit)
-      const count = walk.take(subQueue, messages)
-      isOver = count !== undefined
-      if (count === undefined || count === messages.length) {
-        return next === null ? { ...start, subQueue: at.subQueue + 1 } : { ...at, ...next }
-      }
-      return messages.slice(0, count).reduce((before, { kind, number }) => ({ ...before, [kind]: number }), at)
-    })
+export const walkQueue = Effect.fnUntraced(
+  function* (node: Parts<"journal" | "reads" | "scheduler">, queue: Queue, walk: Walk) {
+    const { scheduler } = node
+    const deadline = scheduler.refresh() + walkMillis
+    let cursor = walk.from
+    let isOver = false
+    for (let steps = 0;; steps++) {
+      const entered = yield* queue.inTurn((subQueues) => enter(subQueues, cursor))
+      if (entered === undefined) return null
+      const { at, subQueue } = entered
+      if (isOver || (steps > 0 && scheduler.refresh() > deadline)) return at
+      const page = yield* readPage(node, subQueue, at, walk.pageSize)
+      cursor = yield* queue.inTurn((subQueues): Cursor => {
+        if (!subQueues.includes(subQueue) || (walk.isChange && subQueue.backlog?.isCurrentAt(page.batch) === false)) {
+          return at
+        }
+        const limit = Math.max(walk.pageSize, Math.ceil(subQueue.queue.size / maxStepsInMemory))
+        const { messages, next } = waitingMessages(subQueue, at, page, limit)
+        const count = walk.take(subQueue, messages)
+        isOver = count !== undefined
+        if (count === undefined || count === messages.length) {
+          return next === null ? { ...start, subQueue: at.subQueue + 1 } : { ...at, ...next }
+        }
+        return messages.slice(0, count).reduce((before, { kind, number }) => ({ ...before, [kind]: number }), at)
+      })
+    }
   }
-})
+)

@@ -316,7 +316,8 @@ const onlyTopics = (name: string, topics: ReadonlyArray<string>): RuleFile => {
       {
         ...rule,
         effect: "allow",
-        action: "publish",
+        // The role lets a publisher subscribe only to the reply of a request.
+        action: "pubsub",
         topics: topics.map((filter) => ({ filter, exact: false, placeholders: "none" }))
       },
       { ...rule, effect: "deny", action: "pubsub", topics: undefined }

@@ -43,7 +43,7 @@ it("wrong arguments publish nothing, and close ends each wait", async () => {
   const device = await connect(broker.url, { customHandleAcks: () => {} })
   await device.subscribeAsync("cmd", { qos: 1 })
   for (
-    const options of [{ matchField: "id" }, { replyTopic: "#" }, { timeoutMillis: 0 }, { retain: true }, { wait: 1 }]
+    const options of [{ matchField: "id" }, { replyTopic: "a#" }, { timeoutMillis: 0 }, { retain: true }, { wait: 1 }]
   ) {
     assert.instanceOf(await failureOf(broker.request("cmd", "wrong", options)), TypeError)
   }

@@ -2,7 +2,6 @@
 import { Effect } from "effect"
 import { describe, expect, it, onTestFinished } from "vitest"
 import { defaultSettings } from "../../../src/app/settings/catalog.ts"
-import { ReceiptsService } from "../../../src/features/receipts/ReceiptsService.ts"
 import { Message } from "../../../src/mqtt/Message.ts"
 import { openMemory } from "../../../src/store/MemoryEngine.ts"
 import { withRequester } from "../../../src/store/migration/records/receipts.ts"
@@ -16,11 +15,14 @@ import { fromToml } from "../../support/fromToml.ts"
 import { startInnerBroker } from "../../support/innerBroker.ts"
 import { jumpClock } from "../../support/jumpClock.ts"
 import { addTenant, loginOf } from "../tenants/support.ts"
-import { durable, read, sleeper, start, subscriber } from "./receiptSupport.ts"
+import { durable, read, receiptsOf, sleeper, start, subscriber } from "./receiptSupport.ts"
 import { as, namesIn } from "./senderSupport.ts"
 
 const settings = `authorization.sources = [{ type = "built_in" }]\n`
 const asking = (topic: string) => ({ userProperties: { "emqttd-receipt": topic } })
+/** `publish` would wait for a PINGRESP, which the outcome message can overtake. */
+const ask = (client, topic: string, outcomeTopic: string) =>
+  client.send({ cmd: "publish", topic, payload: "", properties: asking(outcomeTopic) })
 
 const call = async (node, method: string, path: string, body?: object) => {
   const response = await adminCall(node, method, `/api/v1/${path}`, body)
@@ -28,7 +30,6 @@ const call = async (node, method: string, path: string, body?: object) => {
 }
 
 const addEve = (node) => call(node, "POST", "users/", { name: "eve", password: "secret" })
-const receiptsOf = (node) => node.broker.extensions.get(ReceiptsService).receipts
 
 /** Eve asks for a receipt that waits for the client "valve". The watcher has got its first outcome message. */
 const waitingReceipt = async (node) => {
@@ -99,7 +100,7 @@ describe("an outcome message", () => {
     return usingBroker({ plugin }, async (node) => {
       const client = await node.connect(5, { clientId: "phone" })
       await client.subscribe("gate", 0)
-      for (const topic of ["a", "b", "c"]) await client.publish(topic, "", { properties: asking("gate") })
+      for (const topic of ["a", "b", "c"]) ask(client, topic, "gate")
       for (const topic of ["a", "b", "c"]) await client.receive("publish", { payload: `phone ${topic}` })
       await eventually("all are done", () => [...receiptsOf(node).all.values()].every((one) => one.isChargedAsFinal))
       await client.expectNothing()
@@ -107,31 +108,38 @@ describe("an outcome message", () => {
   })
 
   it("comes once if only a slow commit holds its receipt up", async () => {
-    let commits: Array<() => void> | undefined
+    // The commits with these receipts wait.
+    const gates = new Map(["a", "b"].map((topic) => [topic, { ...Promise.withResolvers<void>(), isReached: false }]))
     const slow = Effect.map(openMemory, (engine) =>
       engineWith(engine, {
-        commit: (...all) =>
-          Effect.callback<void>((resume) => void (commits?.push(() => resume(Effect.void)) ?? resume(Effect.void)))
-            .pipe(Effect.andThen(() => engine.commit(...all)))
+        commit: (changes, now) => {
+          const texts = changes.records.map(({ value }) => Buffer.from(value ?? "").toString()).join()
+          const held = [...gates].flatMap(([topic, gate]) => texts.includes(`"topic":"${topic}"`) ? gate : [])
+          for (const gate of held) gate.isReached = true
+          const opened = Effect.promise(() => Promise.all(held.map(({ promise }) => promise)))
+          return Effect.andThen(opened, () => engine.commit(changes, now))
+        }
       }))
     const node = await startInnerBroker(undefined, slow)
     onTestFinished(() => node.stop())
     const client = await node.connect(5)
     await client.subscribe("gate", 0)
-    commits = []
-    for (const topic of ["a", "b"]) {
-      await client.publish(topic, "", { properties: asking("gate") })
-      await eventually("the first commit has begun", () => commits.length === 1)
-    }
+    ask(client, "a", "gate")
+    await eventually("the first commit has begun", () => gates.get("a").isReached)
+    ask(client, "b", "gate")
     await client.ping()
     jumpClock(node.broker, 1_000)
-    commits[0]()
-    const outcome = async () => JSON.parse((await client.receive("publish")).payload)
-    expect(await outcome()).toMatchObject({ topic: "a", is_final: true })
-    await eventually("the second commit has begun", () => commits.length === 2)
-    commits[1]()
-    commits = undefined
-    expect(await outcome()).toMatchObject({ topic: "b", is_final: true })
+    for (const [topic, gate] of gates) {
+      gate.resolve()
+      expect(JSON.parse((await client.receive("publish")).payload)).toMatchObject({ topic, is_final: true })
+    }
+  })
+
+  it("is not repeated after an upgrade, which has added outcomes", async () => {
+    const node = await start(settings)
+    const { id } = await waitingReceipt(node)
+    await finish(node, id)
+    expect(receiptsOf(node).all.get(id).told).toBe("final0,0,0,0,1,0")
   })
 
   it("is deleted with the data of its user", async () => {
@@ -174,7 +182,7 @@ describe("an outcome message", () => {
     const client = await (await start(settings)).connect(5)
     client.send({ cmd: "subscribe", messageId: 1, subscriptions: [{ topic: "#", qos: 0, nl: true }] })
     await client.receive("suback")
-    await client.publish("t", "", { properties: asking("outcomes") })
+    ask(client, "t", "outcomes")
     await client.receive("publish", { topic: "outcomes" })
   })
 

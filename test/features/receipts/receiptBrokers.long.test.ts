@@ -1,5 +1,6 @@
 // Receipts across nodes and workers. The simulator adds crashes at any moment.
 import { Effect } from "effect"
+import { randomBytes } from "node:crypto"
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
@@ -7,9 +8,20 @@ import { expect, it, onTestFinished } from "vitest"
 import { awaitBatch } from "../../../src/store/whenCommitted.ts"
 import { EmqttdProcess, run } from "../../cli/EmqttdProcess.ts"
 import { killAndWait } from "../../cluster/deadMembers.ts"
+import { eventually } from "../../support/eventually.ts"
 import { freePort } from "../../support/freePort.ts"
 import { TestClient } from "../../support/TestClient.ts"
-import { durable, finalRows, read, rowsNow, send, sleeper, startCluster, untilRows } from "./receiptSupport.ts"
+import {
+  durable,
+  finalRows,
+  read,
+  rowsNow,
+  send,
+  sleeper,
+  startCluster,
+  subscriber,
+  untilRows
+} from "./receiptSupport.ts"
 
 it("follows a session to a third node, and is read on each node", async () => {
   const [cluster, a, b, c] = await startCluster({}, "a", "b", "c")
@@ -77,10 +89,31 @@ it("ctl tells the outcome by its exit code, through kill -9 and a change of work
   const first = await startWith(3)
   const names = Array.from({ length: 6 }, (_, at) => `gate-${at}`)
   for (const name of names) await sleeper(node, name)
-  const queued = await ctl("publish", "t", "open", "--qos", "1", "--wait", "3s")
+  const queued = await ctl("publish", "t", "open", "--wait", "3s")
   const [id] = /r-\w+/.exec(queued.stdout)
   expect([queued.code, queued.stdout.match(/gate-\d +queued: offline since 20/g)?.length]).toEqual([3, 6])
   expect(queued.stdout).toContain(`ask again with: emqttd ctl receipts show ${id}`)
+  const [spare] = /r-\w+/.exec((await ctl("publish", "t", "spare", "--receipt")).stdout.split("receipt ")[1])
+  await eventually(
+    "all workers have reported",
+    async () => (await ctl("receipts", "list", "--limit", "1")).stdout.includes("6 queued")
+  )
+  expect(await ctl("receipts", "cancel", spare)).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining("cancelled for 6 receivers")
+  })
+  expect((await ctl("receipts", "show", spare)).code).toBe(5)
+  expect((await ctl("receipts", "list", "--status", "waiting")).stdout).toMatch(
+    new RegExp(`RECEIVERS\n${id} .* t +waiting +6 queued\n$`)
+  )
+  expect((await ctl("receipts", "receivers", spare, "--outcome", "cancelled", "--limit", "2")).stdout).toMatch(
+    /gate-0 +cancelled\ngate-1 +cancelled\n2 of 6 receivers/
+  )
+  expect(await ctl("receipts", "resend", spare)).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining("sent again to 0")
+  })
+  expect((await ctl("receipts", "list", "--since", "soon")).code).toBe(2)
   first.signal("SIGTERM")
   await first.ended
   const second = await startWith(1)
@@ -93,10 +126,19 @@ it("ctl tells the outcome by its exit code, through kill -9 and a change of work
   }
   const done = await ctl("receipts", "show", id, "--wait", "50s")
   expect([done.code, done.stdout.match(/acknowledged after/g)?.length]).toEqual([0, 6])
-  expect(await ctl("publish", "t", "open", "--wait", "50s")).toMatchObject({ code: 5, stderr: "" })
+  expect(await ctl("publish", "t", "open", "--qos", "0", "--wait", "50s")).toMatchObject({ code: 5, stderr: "" })
   expect(await ctl("publish", "nobody", "open", "--receipt")).toMatchObject({
     code: 4,
     stdout: expect.stringContaining("nobody is subscribed")
   })
   expect((await ctl("publish", "t", "open", "--wait", "soon")).code).toBe(2)
+
+  const charger = await subscriber(node, "charger", { filter: "firmware" })
+  const image = randomBytes(3_000_000)
+  for (const flags of [["--qos", "1"], ["--receipt"]]) {
+    expect((await run(["ctl", "publish", "firmware", ...flags], { cwd, input: image })).stderr).toBe("")
+    expect((await charger.receive("publish")).payload.equals(image)).toBe(true)
+  }
+  const tooLarge = await run(["ctl", "publish", "firmware"], { cwd, input: Buffer.alloc(17 * 2 ** 20) })
+  expect([tooLarge.code, tooLarge.stderr]).toEqual([2, expect.stringContaining("more than 16MiB")])
 })

@@ -1,8 +1,12 @@
 // Publishes with receipts and reads them, over the socket of a broker in this process.
+import { Effect } from "effect"
 import { onTestFinished } from "vitest"
 import { defaultSettings } from "../../../src/app/settings/catalog.ts"
+import { receiptsOn } from "../../../src/features/receipts/ReceiptsService.ts"
+import { receiptArchiveKind } from "../../../src/store/StoredState.ts"
 import { BrokerCluster } from "../../cluster/BrokerCluster.ts"
 import { adminCall } from "../../support/adminCall.ts"
+import { DurableBroker } from "../../support/durableBroker.ts"
 import { eventually } from "../../support/eventually.ts"
 import { fromToml } from "../../support/fromToml.ts"
 import { startHttpBroker } from "../../support/httpBroker.ts"
@@ -30,6 +34,27 @@ export const send = async (node, more = {}): Promise<string> => {
   const { body } = await adminCall(node, "POST", "/api/v1/receipts", { topic: "t", payload: "open", qos: 1, ...more })
   if (body.id === undefined) throw new Error(body.message)
   return body.id
+}
+
+/** `verb` is "cancel" or "resend". */
+export const change = (node, id: string, verb: string, query = "") =>
+  adminCall(node, "POST", `/api/v1/receipts/${id}/${verb}?${query}`)
+
+export const startDurable = async (toml = "", openEngine?) => {
+  const node = await new DurableBroker(
+    (given) => ({ ...fromToml(toml)(given), admin: defaultSettings.admin }),
+    openEngine
+  ).start()
+  onTestFinished(() => node.stop())
+  return node
+}
+
+export const receiptsOf = (node) => receiptsOn(node.broker).receipts
+
+/** The number of records of receipts that are only on disk. */
+export const archiveSize = async (node): Promise<number> => {
+  await receiptsOf(node).archive.committed()
+  return (await Effect.runPromise(node.broker.engine.readRecords(receiptArchiveKind, "", 1_000))).length
 }
 
 export const read = (node, id: string, query = "") => adminCall(node, "GET", `/api/v1/receipts/${id}?${query}`)

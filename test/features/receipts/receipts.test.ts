@@ -136,14 +136,16 @@ it("does not follow later readers of a retained message, and follows a delayed o
 
 it("shows names only to roles that may list clients, and others only their own receipts", async () => {
   const node = await start()
-  await sleeper(node)
+  for (const name of ["gate", "logger"]) await sleeper(node, name)
   for (const role of ["publisher", "user"]) {
     const { body, status } = await call(node, node.as[role], "", {})
-    expect([status, body.counts.queued, body.receivers]).toEqual([202, 1, undefined])
+    expect([status, body.counts.queued, body.receivers]).toEqual([202, 2, undefined])
     expect((await call(node, node.as[role], `/${body.id}`)).status).toBe(202)
-    expect((await call(node, node.as[role], `/${body.id}?receiver=gate`)).status).toBe(400)
+    const named = await call(node, node.as[role], `/${body.id}?receiver=gate`)
+    if (role === "user") expect([named.status, named.body.message]).toEqual([400, expect.stringContaining("publisher")])
+    else expect([named.status, rowsOf(named.body)]).toEqual([202, ["gate queued"]])
     expect((await call(node, node.as[role === "user" ? "publisher" : "user"], `/${body.id}`)).status).toBe(404)
-    expect(rowsOf((await call(node, node.as.viewer, `/${body.id}`)).body)).toEqual(["gate queued"])
+    expect(rowsOf((await call(node, node.as.viewer, `/${body.id}`)).body)).toEqual(["gate queued", "logger queued"])
   }
 })
 
@@ -188,6 +190,7 @@ it("refuses a greedy publisher with an alert, serves the others, and recovers", 
     statuses.push((await call(node, node.as.user, "", {})).status)
   }
   expect(statuses).toEqual([...Array(statuses.length - 1).fill(202), 503])
+  expect((await call(node, node.as.user, "", {})).body.message).toBe("the limit receipts.max_bytes is reached")
   expect(node.session("gate").pending).toBe(statuses.length - 1)
   expect(node.broker.services.log.alerts.active.map(({ kind }) => kind.name)).toContain("receipts_refused")
   const other = await call(node, node.as.publisher, "", {})
@@ -212,32 +215,98 @@ it("ends with its retention, and tells its publisher", async () => {
   expect((await read(node, id)).status).toBe(404)
 })
 
-it("keeps counts and the first failures of a large fan-out, also through a crash", async () => {
-  const node = await new DurableBroker((settings) => ({ ...settings, admin: defaultSettings.admin })).start()
-  onTestFinished(() => node.stop())
-  await sleeper(node, "late")
-  const clients = await Promise.all(Array.from({ length: 250 }, (_, at) => subscriber(node, `d${at}`)))
-  const id = await send(node)
-  for (const [at, client] of clients.entries()) {
-    const { messageId } = await client.receive("publish")
-    client.send({ cmd: "puback", messageId, reasonCode: at < 247 ? 0 : 0x83 })
+it("keeps room for a tenant whose neighbour has filled the memory, and names that neighbour", async () => {
+  const node = await start(`receipts.max_bytes = "1MiB"`)
+  const publish = async (tenant: string, outcomeTopic: string) => {
+    await addTenant(node, tenant, ["dev"])
+    const valve = await node.connect(5, { ...durable("valve"), ...loginOf(tenant, "dev") })
+    await valve.subscribe("t", 1)
+    await valve.disconnect()
+    const client = await node.connect(5, { clientId: "app", ...loginOf(tenant, "dev") })
+    for (let count = 0;; count++) {
+      client.send({ cmd: "publish", topic: "t", payload: "", qos: 1, messageId: 1, properties: asking(outcomeTopic) })
+      if ((await client.receive("puback")).reasonCode === 0x97) return count
+    }
   }
-  const expected = { counts: { acknowledged: 247, lost: 3, queued: 1 }, reasons: { refused: 3 }, status: "lost" }
-  await eventually("all have responded", async () => (await read(node, id)).body.counts.in_flight === 0)
-  const { metrics } = node.broker.extensions.hooks.find((one) => one.metrics?.()[0]?.name.includes("receipts"))
-  const before = JSON.stringify(metrics())
-  jumpClock(node.broker, 61_000)
-  await eventually("the finished ones are folded", () => JSON.stringify(metrics()) !== before)
-  await send(node, { topic: "other" })
-  await node.crash()
-  const { body } = await read(node, id)
-  expect(body).toMatchObject(expected)
-  expect(body.receivers.map(({ outcome }) => outcome)).toEqual([
-    ...Array(3).fill("lost"),
-    "queued",
-    ...Array(96).fill("acknowledged")
-  ])
-  const late = await node.connect(5, durable("late"))
-  await late.acknowledge(await late.receive("publish"))
-  expect((await read(node, id, "wait=50")).body).toMatchObject({ is_final: true, counts: { acknowledged: 248 } })
+  expect(await publish("greedy", "o".repeat(20_000))).toBeLessThan(30)
+  jumpClock(node.broker, 1_000)
+  // An eighth of the memory.
+  expect(await publish("acme", "outcomes")).toBeGreaterThan(150)
+  const alert = node.broker.services.log.alerts.active.find(({ kind }) => kind.name === "receipts_refused")
+  expect(alert.detail).toMatch(/a message of tenant acme.* Most of them belong to tenant greedy/)
+})
+
+it("waits for the copy with QoS 1 if an overlapping subscription has got one with QoS 0", async () => {
+  const node = await start()
+  const flow = await node.connect(5, { clientId: "flow" })
+  for (const [messageId, topic, qos] of [[1, "#", 0], [2, "t", 1]]) {
+    flow.send({
+      cmd: "subscribe",
+      messageId,
+      subscriptions: [{ topic, qos }],
+      properties: { subscriptionIdentifier: messageId }
+    })
+    await flow.receive("suback")
+  }
+  const copies = async () => [await flow.receive("publish"), await flow.receive("publish")].find(({ qos }) => qos === 1)
+  const [id, copy] = [await send(node), await copies()]
+  expect(await rowsNow(node, id)).toEqual(["flow in_flight"])
+  await flow.acknowledge(copy)
+  expect(await finalRows(node, id)).toEqual(["flow acknowledged"])
+  const second = await send(node)
+  await copies()
+  flow.drop()
+  expect(await finalRows(node, second)).toEqual(["flow sent"])
+})
+
+it("has QoS 1 by default, and publishes a list with a receipt for each message", async () => {
+  const node = await start(`authorization.sources = [{ type = "built_in" }]`)
+  const post = (body: unknown, query = "") => adminCall(node, "POST", `/api/v1/receipts${query}`, body)
+  const gate = await subscriber(node, "gate", { filter: "gates/+" })
+  await sleeper(node, "valve", { filter: "valve" })
+  const waiting = post(["gates/1", "gates/2"].map((topic) => ({ topic, payload: topic })), "?wait=50")
+  for (const topic of ["gates/1", "gates/2"]) await gate.acknowledge(await gate.receive("publish", { topic, qos: 1 }))
+  expect(await waiting).toMatchObject({
+    status: 200,
+    body: { receipts: [{ topic: "gates/1", status: "acknowledged" }, { topic: "gates/2", status: "acknowledged" }] }
+  })
+  const mixed = await post([{ topic: "valve", payload: "" }, { topic: "nobody", payload: "" }])
+  expect([mixed.status, mixed.body.receipts.map(({ status }) => status)]).toEqual([424, ["waiting", "no_subscribers"]])
+  expect(await rowsNow(node, mixed.body.receipts[0].id)).toEqual(["valve queued"])
+  const denied = await post([{ topic: "valve", payload: "" }, { topic: "$SYS/x", payload: "" }])
+  expect(denied).toMatchObject({ status: 403, body: { receipts: [{ status: "waiting" }, { reason_code: 0x87 }] } })
+  const invalid = await post([{ topic: "gates/3", payload: "" }, { topic: "gates/#", payload: "" }])
+  expect([invalid.status, invalid.body.message]).toEqual([400, expect.stringContaining("messages[1]")])
+  await gate.expectNothing()
+  expect(await post([])).toMatchObject({ status: 200, body: { receipts: [] } })
+})
+
+it("lists receipts by topic, receiver, status and time, the latest first and each reader its own", async () => {
+  const node = await start()
+  await sleeper(node, "gate", { filter: "gates/+" })
+  await sleeper(node, "valve", { filter: "valve" })
+  const ids = []
+  for (const topic of ["gates/1", "valve", "nobody", "gates/2"]) {
+    jumpClock(node.broker, 3_600_000)
+    ids.push(await send(node, { topic }))
+  }
+  const list = async (query: string, as = node.as.viewer) => (await call(node, as, `?${query}`)).body
+  const found = async (query: string) => (await list(query)).receipts.map(({ id }) => ids.indexOf(id))
+  expect(await found("")).toEqual([3, 2, 1, 0])
+  expect(await found("topic=gates/%2B")).toEqual([3, 0])
+  expect(await found("status=no_subscribers")).toEqual([2])
+  expect(await found("since=150m&until=30m")).toEqual([2, 1])
+  expect(await found("receiver=gate&status=waiting")).toEqual([3, 0])
+  expect((await list("receiver=valve")).receipts.map(rowsOf)).toEqual([["valve queued"]])
+  const { next } = await list("limit=3")
+  expect([await found(`limit=3&after=${next}`), (await list(`limit=3&after=${next}`)).next]).toEqual([[0], null])
+  for (const wrong of ["topic=a%23", "since=soon", "after=x", "receiver="]) {
+    expect((await list(wrong))._tag).toBe("Invalid")
+  }
+  const own = (await call(node, node.as.publisher, "", { topic: "valve" })).body.id
+  expect((await list("", node.as.publisher)).receipts.map(({ id, receivers }) => [id, receivers])).toEqual([[
+    own,
+    undefined
+  ]])
+  expect((await list("", node.as.user)).receipts).toEqual([])
 })

@@ -49,6 +49,15 @@ it("skips a retained message, its own request and another id with MQTT 3", async
   assert.strictEqual((await ended).stdout, `{"id":9007199254740993,"ok":1}\n`)
 })
 
+it("listens on a filter", async () => {
+  const { device, request } = await start()
+  await device.subscribe("cmd", 0)
+  const ended = request("-t cmd -e cmd/# -m set -v")
+  assert.isUndefined((await device.receive("publish")).properties.responseTopic)
+  await device.publish("cmd/rejected", "no")
+  assert.strictEqual((await ended).stdout, "cmd/rejected no\n")
+})
+
 it("says how far the request got", async () => {
   const { request } = await start()
   const [nobody, unacknowledged, denied] = await Promise.all([

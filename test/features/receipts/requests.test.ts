@@ -2,6 +2,8 @@
 import { assert, it } from "@effect/vitest"
 import { onTestFinished, vi } from "vitest"
 import type { Settings } from "../../../src/config/Settings.ts"
+import { receiptsOn } from "../../../src/features/receipts/ReceiptsService.ts"
+import { maxFields } from "../../../src/features/receipts/replies/ReplyListener.ts"
 import { checkMillis } from "../../../src/manage/web/whileAllowed.ts"
 import { ApiClient, withHttp } from "../../cluster/ApiClient.ts"
 import { BrokerCluster, until } from "../../cluster/BrokerCluster.ts"
@@ -101,8 +103,9 @@ it("the caller needs both rights, also when the reply comes", async () => {
   const statusOf = async (body: object, who = bob) => (await post(patient, { payload: "no", ...body }, who)).status
   assert.strictEqual(await statusOf({ topic: "bob/command", reply_topic: "ann/state" }), 403)
   assert.strictEqual(await statusOf({ topic: "ann/command", reply_topic: "bob/state" }), 403)
-  assert.strictEqual(await statusOf({ topic: "bob/command" }, as.publisher), 403)
-  for (const wrong of [{ reply_topic: "bob/#" }, { reply_topic: "$share/g/bob" }, { match_field: "id" }]) {
+  assert.strictEqual(await statusOf({ topic: "bob/command" }, as.viewer), 403)
+  assert.strictEqual(await statusOf({ topic: "bob/command", reply_topic: "+/state" }), 403)
+  for (const wrong of [{ reply_topic: "bob/#/a" }, { reply_topic: "$share/g/bob" }, { match_field: "id" }]) {
     assert.strictEqual(await statusOf({ topic: "bob/command", ...wrong }), 400)
   }
   const answered = async (meanwhile: () => unknown) => {
@@ -115,6 +118,89 @@ it("the caller needs both rights, also when the reply comes", async () => {
   assert.strictEqual(await answered(() => {}), 200)
   const { body: rules } = await adminCall(node, "GET", "/api/v1/rules/")
   assert.strictEqual(await answered(() => adminCall(node, "DELETE", `/api/v1/rules/${rules[0].number}`)), 403)
+})
+
+it("a publisher's key reads the default reply topic, and other replies only within its topics", async () => {
+  const node = await start()
+  const { secret } = (await adminCall(node, "POST", "/api/v1/keys/", {
+    name: "k",
+    role: "publisher",
+    topics: ["+/command", "gate/state/#"]
+  })).body
+  const [limited, gate] = [basic(`k:${secret}`), await node.device(5, "gate/command")]
+  const ask = (who, more = {}) => node.post(patient, { topic: "gate/command", payload: "", ...more }, who)
+  for (const [who, more] of [[node.as.publisher], [limited], [limited, { reply_topic: "gate/state/door" }]]) {
+    const response = ask(who, more)
+    await gate.publish((await gate.receive("publish")).properties.responseTopic, "done")
+    assert.strictEqual((await response).body.payload, "done")
+  }
+  const others = [{ reply_topic: "vault" }, { reply_topic: "gate/#" }, { properties: { response_topic: "vault" } }]
+  for (
+    const [who, more] of [...others.map((one) => [limited, one]), ...others.map((one) => [node.as.publisher, one])]
+  ) {
+    const { body, status } = await ask(who, more)
+    assert.deepStrictEqual([status, body.message.includes("--role publisher --topic")], [403, true])
+  }
+  await gate.expectNothing()
+  assert.strictEqual(
+    (await fetch(`${node.url}/api/v1/messages?topic=gate/state/door`, { headers: limited })).status,
+    403
+  )
+})
+
+it("[MQTT5-3.3.2-14] a request can listen on a filter, which is no Response Topic", async () => {
+  const { device, post } = await start()
+  const thing = await device(5, "shadow/update")
+  const response = post(patient, { topic: "shadow/update", payload: "", reply_topic: "shadow/update/#" })
+  assert.isUndefined((await thing.receive("publish")).properties.responseTopic)
+  await thing.publish("shadow/update/rejected", "no")
+  assert.include((await response).body, { topic: "shadow/update/rejected", payload: "no" })
+})
+
+it("the requests on one reply topic have a bounded number of match fields", async () => {
+  const { device, post } = await start()
+  const gate = await device(4, "rpc")
+  const ask = (at: number) =>
+    post(patient, { topic: "rpc", payload: { [`f${at}`]: 1 }, reply_topic: "replies", match_field: `f${at}` })
+  const waiting = Array.from({ length: maxFields }, (_, at) => ask(at))
+  await gate.receivePublishes(maxFields)
+  assert.include(
+    await ask(maxFields).then(({ body, status }) => `${status} ${body.message}`),
+    "503 the requests that wait"
+  )
+  for (const at of waiting.keys()) await gate.publish("replies", `{"f${at}":1}`)
+  assert.deepStrictEqual(
+    (await Promise.all(waiting)).map(({ body }) => body.payload),
+    waiting.map((_, at) => `{"f${at}":1}`)
+  )
+})
+
+it("a time-out says that the broker has denied the reply, also on another node", async () => {
+  const cluster = new BrokerCluster((settings) => ({
+    ...withHttp(settings),
+    authorization: { ...settings.authorization, sources: [{ type: "built_in" }] }
+  }))
+  onTestFinished(() => cluster.stop())
+  const [a, b] = await cluster.start("a", "b")
+  await new ApiClient(b.broker).call("POST", "/api/v1/rules", {
+    body: { rule: { effect: "deny", client: "gate", topics: ["state/#"] } }
+  })
+  const gate = await b.connect(5, { clientId: "gate" })
+  await gate.subscribe("command")
+  const ask = async (reply_topic: string, replies: boolean) => {
+    // The time-out must not come before the device has tried to reply.
+    const pending = []
+    const { turns } = receiptsOn(a.broker)
+    turns.of = () => Promise.all(pending)
+    const replied = gate.receive("publish").then(() => replies && gate.publish("state/door", "open"))
+    pending.push(replied)
+    const body = { topic: "command", payload: "", reply_topic, properties: { message_expiry_interval: 600 } }
+    return (await new ApiClient(a.broker).call("POST", "/api/v1/request?wait=1", { body })).body.message
+  }
+  assert.notInclude(await ask("state/door", false), "denied")
+  for (const topic of ["state/door", "state/+"]) {
+    assert.include(await ask(topic, true), "the broker has denied a message of gate there")
+  }
 })
 
 it("a key that is deleted during a long wait gets no reply", async () => {

@@ -1,13 +1,15 @@
 import { expect, it } from "vitest"
+import { Receipt } from "../../../src/features/receipts/Receipt.ts"
 import { nameOfNode, Receiver } from "../../../src/features/receipts/Receiver.ts"
-import { viewOf } from "../../../src/features/receipts/view.ts"
+import { summaryOf } from "../../../src/features/receipts/view.ts"
 
 it("a node that has not reported stays unknown until that outcome is committed, and is never queued", () => {
   const node = Object.assign(new Receiver(nameOfNode("b")), { batch: 2 })
   node.apply(0, "unreported")
-  const receipt = { id: "r-1", publishedAt: 0, batch: 2, receivers: [node], unfollowed: 0 }
+  const receipt = Object.assign(new Receipt("r-1", undefined, 0), { batch: 2 })
+  receipt.add(node)
   const after = (committed: number) =>
-    viewOf(receipt, { seesNames: false, isConfined: false }, {
+    summaryOf(receipt, {
       committed,
       isInDoubt: false,
       mayGetReceivers: false,

@@ -137,12 +137,16 @@ export const isDeletable = ({ connection }: Outgoing, { isInFlight }: WaitingMes
   !isInFlight || connection === null
 
 /** The messages must have been found in this turn, in a page that the backlog counts as current. */
-export const deleteWaiting = (outgoing: Outgoing, messages: ReadonlyArray<WaitingMessage>): void => {
+export const deleteWaiting = (
+  outgoing: Outgoing,
+  messages: ReadonlyArray<WaitingMessage>,
+  event: "cancelled" | "deleted" = "deleted"
+): void => {
   const { backlog, exchanges, queue, services: { counters, journal, memory }, withheld } = outgoing
   const queued = new Set<QueuedDelivery>()
   for (const { isInFlight, message, place, qos } of messages) {
     const via = place._tag === "Disk" ? place.row : (place._tag === "Queue" ? place.delivery : place.entry).route
-    if (via !== null) outgoing.drops.track(message, via, "deleted")
+    if (via !== null) outgoing.drops.track(message, via, event)
     const needsPubrel = isInFlight && qos === 2
     if (place._tag === "Queue") queued.add(place.delivery)
     else if (place._tag === "Window") {

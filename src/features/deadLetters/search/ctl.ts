@@ -6,7 +6,7 @@ import { listFlags, namedArgument, numberFlag, onlyTenant, textFlag } from "../.
 import { aligned, bytesText, plain, timeText } from "../../../base/terminal/render.ts"
 import { ask, nodeClient, print, wrongUsage } from "../../../manage/ctl/subcommand.ts"
 import { validateTopicFilter } from "../../../mqtt/Topic.ts"
-import { requireTimes } from "../requireTimes.ts"
+import { requireTimes } from "../../../manage/ctl/requireTimes.ts"
 import { reasonText } from "../texts.ts"
 import type { FoundMessage, SearchPage } from "./api.ts"
 import { addPage, emptyPage } from "./sumOfPages.ts"

@@ -16,7 +16,7 @@ import { awaitBatch } from "../../../store/whenCommitted.ts"
 import { DeadLettersService } from "../DeadLettersService.ts"
 import { type Entry, letterId } from "../Entry.ts"
 import { type ShownReceiver, shownReceiver } from "../shownReceiver.ts"
-import type { Span } from "../spanOf.ts"
+import type { Span } from "../../../manage/spanOf.ts"
 import type { FoundMessage } from "./api.ts"
 
 export type StoreNeeds = Parts<"extensions" | "groups" | "journal" | "rules" | "scheduler" | "topics">

@@ -1,20 +1,18 @@
-// Sends a command to a client, and shows what has become of the last ones. The broker does not list receipts, so the
-// browser remembers their ids.
+// Sends a command to a client, and shows what has become of the last ones.
 import { useState } from "preact/hooks"
-import { tryOr } from "../../../base/std/errors.ts"
 import type { ClientSectionProps } from "../../../dashboard/slots.ts"
-import { login, mayUse } from "../../../dashboard/state/api.ts"
-import { clientKey, type ClientName } from "../../../dashboard/state/tenants.ts"
+import { mayUse, withQuery } from "../../../dashboard/state/api.ts"
+import { useLive } from "../../../dashboard/state/live.ts"
 import { texts } from "../../../dashboard/texts.ts"
 import { Field, type Fields, Form } from "../../../dashboard/widgets/Form.tsx"
-import { Badge } from "../../../dashboard/widgets/notices.tsx"
+import { Alert } from "../../../dashboard/widgets/notices.tsx"
 import { Preview } from "../../../dashboard/widgets/Payload.tsx"
 import { Name, Paragraph, Time } from "../../../dashboard/widgets/Text.tsx"
 import type { ClientDetails } from "../../../manage/clients/api.ts"
 import { isSystemTopic, parseSharedFilter } from "../../../mqtt/Topic.ts"
-import type { ReceiptView } from "../api.ts"
-import { countsText, statusTexts } from "../texts.ts"
-import { OutcomeBadge, publishWithReceipt, receiversOf, tones, useReceipt } from "./Outcomes.tsx"
+import type { ReceiptsPage, ReceiptView } from "../api.ts"
+import { countsText } from "../texts.ts"
+import { ChangeButtons, OutcomeBadge, publishWithReceipt, receiversOf } from "./Outcomes.tsx"
 
 const t = {
   title: "Commands",
@@ -24,65 +22,45 @@ const t = {
   expiry: "Expires after",
   expiries: { 0: "Never", 60: "1 minute", 600: "10 minutes", 3600: "1 hour", 86400: "1 day", 604800: "1 week" },
   noTopics: "This client has no subscription of its own that a command could reach.",
-  notSubscribed: "this client has no subscription of its own to the topic",
-  all: (counts: string) => `All receivers: ${counts}`,
-  ended: (id: string) => `The broker no longer keeps the receipt ${id}.`
+  notSubscribed: "The message is published, but this client has no subscription of its own to the topic.",
+  incomplete: "A node does not respond, so commands may be missing.",
+  all: (counts: string) => `All receivers: ${counts}`
 } as const
 
-/** Each shown command is one more request of the page's stream. */
 const maxShown = 5
-const maxRemembered = 200
 
-type Remembered = readonly [client: string, receiptId: string]
-
-/** Payloads can be secret, so they stay only until the page is reloaded. */
+/** Payloads can be secret, so the page shows only those that it has sent itself. */
 const payloads = new Map<string, string>()
-/** For a browser that denies the storage. */
-const unstored = new Map<string, ReadonlyArray<Remembered>>()
-
-/** Several brokers can share an origin, and several people a browser. */
-const storageKey = (): string => `emqttd-commands ${location.pathname} ${login.value?.name}`
-
-/** The latest comes first. */
-const remembered = (): ReadonlyArray<Remembered> =>
-  unstored.get(storageKey()) ?? tryOr(() => [...JSON.parse(localStorage.getItem(storageKey()) ?? "[]")], [])
-
-const remember = (command: Remembered): void => {
-  const all = [command, ...remembered()].slice(0, maxRemembered)
-  const isStored = tryOr(() => localStorage.setItem(storageKey(), JSON.stringify(all)) === undefined, false)
-  if (isStored) unstored.delete(storageKey())
-  else unstored.set(storageKey(), all)
-}
 
 export const Commands = ({ client, name }: ClientSectionProps) => {
   const [isOpen, setOpen] = useState(false)
-  const [, render] = useState({})
-  const ids = remembered().flatMap(([key, id]) => key === clientKey(name) ? id : []).slice(0, maxShown)
-  if (!mayUse("POST", "receipts") || (client === undefined && ids.length === 0 && !isOpen)) return null
+  const path = withQuery("receipts", { receiver: name.id, tenant: name.tenant, limit: `${maxShown}` })
+  const { error, value: { missing, receipts = [] } = {} } = useLive<ReceiptsPage>(path)
+  const maySend = mayUse("POST", "receipts") && (client !== undefined || isOpen)
+  if (!maySend && receipts.length === 0) return null
   const send = async (field: Fields) => {
     const seconds = Number(field("expiry"))
-    const id = await publishWithReceipt({
+    const { id, status } = await publishWithReceipt({
       topic: field("topic"),
       payload: field("payload"),
       qos: field("qos") === "2" ? 2 : field("qos") === "1" ? 1 : 0,
       ...seconds > 0 && { properties: { message_expiry_interval: seconds } }
-    })
+    }, name.id)
     payloads.set(id, field("payload"))
-    remember([clientKey(name), id])
-    render({})
+    if (status === "no_subscribers") throw new Error(t.notSubscribed)
   }
   return (
     <>
       <div class="row bar">
         <h3>{t.title}</h3>
-        {(client !== undefined || isOpen) && (
-          <button aria-pressed={isOpen} onClick={() => setOpen(!isOpen)}>{t.open}</button>
-        )}
+        {maySend && <button aria-pressed={isOpen} onClick={() => setOpen(!isOpen)}>{t.open}</button>}
       </div>
       {isOpen && <CommandForm client={client} send={send} />}
-      {ids.length > 0 && (
+      <Alert of={error} />
+      {missing && <p class="note warn">{t.incomplete}</p>}
+      {receipts.length > 0 && (
         <ol class="last-values" aria-label={t.title} aria-live="polite">
-          {ids.map((id) => <Command key={id} id={id} to={name} />)}
+          {receipts.map((view) => <Command key={view.id} view={view} />)}
         </ol>
       )}
     </>
@@ -120,17 +98,10 @@ const CommandForm = (
   )
 }
 
-const Command = ({ id, to }: { readonly id: string; readonly to: ClientName }) => {
-  const { error, status, view } = useReceipt(id, to.id)
-  const payload = payloads.get(id)
-  if (view === undefined) {
-    return (
-      <li class="quiet">
-        <Paragraph of={status === 404 ? t.ended(id) : error ?? texts.page.loading} />
-      </li>
-    )
-  }
-  return (
+/** Other subscribers of the topic have got the command too, so their counts follow. */
+const Command = ({ view }: { readonly view: ReceiptView }) => {
+  const [own, payload] = [view.receivers?.find(({ kind }) => kind === "client"), payloads.get(view.id)]
+  return own === undefined ? null : (
     <li>
       <div class="row">
         <span class="quiet">
@@ -139,24 +110,11 @@ const Command = ({ id, to }: { readonly id: string; readonly to: ClientName }) =
         <Name of={view.topic} />
         {payload && <Preview of={payload} most={60} />}
       </div>
-      <CommandOutcome view={view} to={to} />
+      <div class="row">
+        <OutcomeBadge of={own} />
+        <ChangeButtons view={view} of={own} />
+      </div>
+      {receiversOf(view) > 1 && <Paragraph class="quiet" of={t.all(countsText(view))} />}
     </li>
-  )
-}
-
-/** Other subscribers of the topic have got the command too, so their counts follow. */
-const CommandOutcome = ({ to, view }: { readonly view: ReceiptView; readonly to: ClientName }) => {
-  const ownTenant = login.value?.tenant
-  const own = view.receivers?.find(({ kind, name, tenant = ownTenant }) =>
-    kind === "client" && name === to.id && tenant === (to.tenant ?? ownTenant)
-  )
-  const { status } = view
-  return (
-    <>
-      {own
-        ? <OutcomeBadge of={own} />
-        : <Badge tone={tones[status]}>{status === "no_subscribers" ? t.notSubscribed : statusTexts[status]}</Badge>}
-      {receiversOf(view) > (own ? 1 : 0) && <Paragraph class="quiet" of={t.all(countsText(view))} />}
-    </>
   )
 }

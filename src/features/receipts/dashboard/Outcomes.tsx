@@ -6,33 +6,72 @@ import { RequestRefused, withQuery } from "../../../dashboard/state/api.ts"
 import { change, useLive } from "../../../dashboard/state/live.ts"
 import { texts } from "../../../dashboard/texts.ts"
 import { CopyCommand, ctl } from "../../../dashboard/widgets/Copy.tsx"
+import { Action } from "../../../dashboard/widgets/Dialog.tsx"
 import { Check } from "../../../dashboard/widgets/Form.tsx"
 import { Alert, Badge, type Tone } from "../../../dashboard/widgets/notices.tsx"
 import { Name, Paragraph } from "../../../dashboard/widgets/Text.tsx"
 import type { NewMessage } from "../../../manage/messages/api.ts"
-import type { Outcome, ReceiptView, ReceiverView, Status } from "../api.ts"
+import type { Changed, Outcome, ReceiptView, ReceiverView, Status } from "../api.ts"
 import { countsText, outcomeText, receiverText, statusTexts } from "../texts.ts"
 
-const t = { ask: "Ask for a receipt", receipt: "Receipt", receivers: "Receivers" } as const
+const t = {
+  ask: "Ask for a receipt",
+  receipt: "Receipt",
+  receivers: "Receivers",
+  cancel: {
+    verb: "Cancel command",
+    cancelVerb: "Keep it",
+    title: "Cancel this command?",
+    effect: "The broker deletes it from the queues in which it waits.",
+    left: (changed: number, left: number) => `Cancelled: ${changed}. In flight or out of reach: ${left}.`
+  },
+  resend: {
+    verb: "Send again",
+    title: "Send this command again?",
+    effect: "It goes to the receivers that have lost it, and its expiry begins again.",
+    left: (changed: number, left: number) => `Sent again: ${changed}. Not subscribed or out of reach: ${left}.`
+  }
+} as const
 
 /** With this HTTP status, the body is the receipt of a message that has not reached all receivers. */
 const notDelivered = 424
 
-/** Returns the id of the receipt. */
-export const publishWithReceipt = (message: NewMessage): Promise<string> =>
-  change("POST", "receipts", message).then((response) => response.json(), (error: unknown) => {
+export const publishWithReceipt = (message: NewMessage, receiver?: string): Promise<ReceiptView> =>
+  change("POST", withQuery("receipts", { receiver }), message).then((response) => response.json(), (error: unknown) => {
     if (error instanceof RequestRefused && error.status === notDelivered) return error.body
     throw error
-  }).then(({ id }: ReceiptView) => id)
+  })
 
-export const useReceipt = (id: string, receiver?: string) => {
-  const { error, refusal, status, value } = useLive<ReceiptView>(withQuery(`receipts/${id}`, { receiver }))
-  return status === notDelivered ? { view: refusal as ReceiptView, status } : { view: value, error, status }
+const useReceipt = (id: string) => {
+  const { error, refusal, status, value } = useLive<ReceiptView>(`receipts/${id}`)
+  return status === notDelivered ? { view: refusal as ReceiptView } : { view: value, error }
+}
+
+/** With `of`, the buttons concern only this receiver. */
+export const ChangeButtons = (
+  { of, view: { counts, id } }: { readonly view: ReceiptView; readonly of?: ReceiverView }
+) => {
+  const has = (outcome: Outcome) => of === undefined ? counts[outcome] > 0 : of.outcome === outcome
+  const button = (verb: "cancel" | "resend") => {
+    const { left: leftText, ...words } = t[verb]
+    const run = async () => {
+      const response = await change("POST", withQuery(`receipts/${id}/${verb}`, { receiver: of?.name }))
+      const { changed, left }: Changed = await response.json()
+      if (left > 0) throw new Error(leftText(changed, left))
+    }
+    return <Action words={words} subject={of?.name ?? id} run={run} />
+  }
+  return (
+    <>
+      {(has("queued") || has("in_flight")) && button("cancel")}
+      {has("lost") && button("resend")}
+    </>
+  )
 }
 
 export const receiversOf = ({ counts }: ReceiptView): number => sumOf(Object.values(counts), (count) => count)
 
-export const tones: Readonly<Record<Outcome | Status, Tone>> = {
+const tones: Readonly<Record<Outcome | Status, Tone>> = {
   acknowledged: "good",
   waiting: "warn",
   queued: "warn",
@@ -40,6 +79,8 @@ export const tones: Readonly<Record<Outcome | Status, Tone>> = {
   unknown: "warn",
   sent: "idle",
   unconfirmed: "idle",
+  replaced: "idle",
+  cancelled: "idle",
   lost: "bad",
   no_subscribers: "bad"
 }
@@ -62,6 +103,7 @@ const Receipt = ({ id }: { readonly id: string }) => {
         <h3>
           {t.receipt} <span class="count">{id}</span>
         </h3>
+        {view && <ChangeButtons view={view} />}
         <CopyCommand text={ctl("receipts", "show", id)} />
       </div>
       <Alert of={error} />
@@ -93,5 +135,5 @@ const raiseQos = ({ checked, form }: HTMLInputElement): void => {
 export const receiptOption: PublishOption = {
   Fields: () => <Check label={t.ask} name="receipt" onCheck={raiseQos} />,
   publish: (message, field) =>
-    field("receipt") === "" ? undefined : publishWithReceipt(message).then((id) => <Receipt key={id} id={id} />)
+    field("receipt") === "" ? undefined : publishWithReceipt(message).then(({ id }) => <Receipt key={id} id={id} />)
 }

@@ -14,7 +14,7 @@ export interface Waiter {
   /** True if a message without Correlation Data is no reply. */
   readonly needsCorrelation: boolean
   readonly match: { readonly field: string; readonly key: string } | undefined
-  /** True if the request is published to the topic of its reply. */
+  /** True if the filter of its reply matches the request itself. */
   readonly hearsItself: boolean
   readonly onReply: (reply: Message) => void
 }
@@ -27,8 +27,8 @@ class Index {
     return this.byKey.size === 0
   }
 
-  of(key: string | undefined): Iterable<Waiter> {
-    return (key === undefined ? undefined : this.byKey.get(key)) ?? []
+  oldest(key: string): Waiter | undefined {
+    return this.byKey.get(key)?.values().next().value
   }
 
   add(key: string, waiter: Waiter): void {
@@ -41,7 +41,23 @@ class Index {
   }
 }
 
-const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString("latin1")
+/** A message costs one look-up for each field. */
+export const maxFields = 16
+
+const keyOf = (correlationData: Uint8Array | undefined, value = ""): string =>
+  `${correlationData === undefined ? "-" : Buffer.from(correlationData).toString("hex")} ${value}`
+
+/** A waiter is found with its Correlation Data, and also without it unless it needs that. */
+const keysOf = ({ correlationData, match, needsCorrelation }: Waiter): ReadonlyArray<string> =>
+  [correlationData, ...needsCorrelation ? [] : [undefined]].map((data) => keyOf(data, match?.key))
+
+/** The listeners of overlapping filters parse a message once. */
+const parsed = new WeakMap<Message, ReturnType<typeof jsonOfPayload>>()
+
+const jsonOf = (message: Message) => {
+  if (!parsed.has(message)) parsed.set(message, jsonOfPayload(message.payload))
+  return parsed.get(message) ?? null
+}
 
 export class ReplyListener implements Subscriber {
   readonly clientId: string
@@ -52,8 +68,7 @@ export class ReplyListener implements Subscriber {
   users = 0
   private readonly node: Parts<"clusteredNode" | "router">
   private readonly topic: string
-  private readonly byCorrelation = new Index()
-  /** The waiters that take a message without Correlation Data, by the field that has to match. */
+  /** The waiters by the field that has to match. */
   private readonly byField = new Map<string | undefined, Index>()
   private hearsRequests = false
 
@@ -74,19 +89,21 @@ export class ReplyListener implements Subscriber {
     })
   }
 
-  add(waiter: Waiter): void {
-    const { correlationData, hearsItself, match, needsCorrelation } = waiter
-    this.hearsRequests ||= hearsItself
-    this.byCorrelation.add(textOf(correlationData), waiter)
-    if (!needsCorrelation) getOrInsert(this.byField, match?.field, () => new Index()).add(match?.key ?? "", waiter)
+  /** Returns false if the listener has too many different fields. */
+  add(waiter: Waiter): boolean {
+    const [{ byField }, field] = [this, waiter.match?.field]
+    if (field !== undefined && !byField.has(field) && byField.size - Number(byField.has(undefined)) >= maxFields) {
+      return false
+    }
+    this.hearsRequests ||= waiter.hearsItself
+    for (const key of keysOf(waiter)) getOrInsert(byField, field, () => new Index()).add(key, waiter)
+    return true
   }
 
   remove(waiter: Waiter): void {
-    const { correlationData, match } = waiter
-    this.byCorrelation.delete(textOf(correlationData), waiter)
-    const index = this.byField.get(match?.field)
-    index?.delete(match?.key ?? "", waiter)
-    if (index?.isEmpty === true) this.byField.delete(match?.field)
+    const index = this.byField.get(waiter.match?.field)
+    for (const key of keysOf(waiter)) index?.delete(key, waiter)
+    if (index?.isEmpty === true) this.byField.delete(waiter.match?.field)
   }
 
   close(): void {
@@ -105,21 +122,14 @@ export class ReplyListener implements Subscriber {
     waiter.onReply(message)
   }
 
-  private waiterFor({ payload, properties }: Message): Waiter | undefined {
-    let json: ReturnType<typeof jsonOfPayload> | undefined
-    const keyOf = (field: string) => fieldKey(json === undefined ? json = jsonOfPayload(payload) : json, field)
-    if (properties?.correlationData !== undefined) {
-      for (const waiter of this.byCorrelation.of(textOf(properties.correlationData))) {
-        if (waiter.match === undefined || waiter.match.key === keyOf(waiter.match.field)) return waiter
-      }
-      return undefined
-    }
+  private waiterFor(message: Message): Waiter | undefined {
+    const correlationData = message.properties?.correlationData
     for (const [field, index] of this.byField) {
-      const [waiter] = field === undefined ? [] : index.of(keyOf(field))
+      const value = field === undefined ? undefined : fieldKey(jsonOf(message), field)
+      const waiter = value === undefined ? undefined : index.oldest(keyOf(correlationData, value))
       if (waiter !== undefined) return waiter
     }
     // A request without a field takes only what no other one recognizes.
-    const [oldest] = this.byField.get(undefined)?.of("") ?? []
-    return oldest
+    return this.byField.get(undefined)?.oldest(keyOf(correlationData))
   }
 }

@@ -2,25 +2,38 @@
 // time-out, its receipt says how far it got.
 import { Buffer } from "node:buffer"
 import { randomBytes } from "node:crypto"
-import { clearTimeout, setImmediate, setTimeout } from "node:timers"
+import { clearTimeout, setTimeout } from "node:timers"
 import { getOrInsert } from "../../../base/std/collections.ts"
+import { shownClient } from "../../../config/sessionIds.ts"
 import type { ProgramRequest, RequestOutcome } from "../../../manage/feature/ProgramReceipts.ts"
 import type { MessageError } from "../../../manage/messages/publishMessages.ts"
 import type { Parts } from "../../../manage/server/NodeParts.ts"
 import type { PublishProperties } from "../../../mqtt/Packet.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
-import { defaultReplyTopic, expirySecondsOf, fieldKey, jsonOfPayload, missingField } from "../../../mqtt/replies.ts"
-import { parseSharedFilter, validateTopicName } from "../../../mqtt/Topic.ts"
+import {
+  defaultReplyTopic,
+  expirySecondsOf,
+  fieldKey,
+  isReplyFilter,
+  jsonOfPayload,
+  missingField,
+  replyFilterForm
+} from "../../../mqtt/replies.ts"
+import { matches, validateTopicName } from "../../../mqtt/Topic.ts"
 import type { ReceiptView } from "../api.ts"
+import { askAll, questions } from "../questions.ts"
+import { receiptsOn } from "../ReceiptsService.ts"
 import { countsText, statusTexts } from "../texts.ts"
-import { ReplyListener, type Waiter } from "./ReplyListener.ts"
+import { maxFields, ReplyListener, type Waiter } from "./ReplyListener.ts"
 
-type Needs = Parts<"clusteredNode" | "currentSettings" | "eventStreams" | "router">
+type Needs = Parts<"clusteredNode" | "currentSettings" | "eventStreams" | "extensions" | "router" | "scheduler">
 type Outcome = RequestOutcome<ReceiptView>
 
 export interface Plan extends Omit<Waiter, "onReply"> {
-  /** Without the mount point. */
+  /** A topic name or a filter, without the mount point. */
   readonly replyTopic: string
+  /** True if the broker has made the topic up for this request. */
+  readonly isOwnTopic: boolean
   readonly properties: PublishProperties
   readonly waitMillis: number
 }
@@ -30,6 +43,8 @@ export interface Caller {
   readonly name: string
   readonly clientId: string
   readonly mountpoint: string
+  /** True if it may learn the names of all clients. */
+  readonly seesAllClients: boolean
   /** Publishes if `ready` gives true. Returns the id of the receipt, or undefined if it has published nothing. */
   readonly publish: (ready: Promise<boolean>) => Promise<string | MessageError | undefined>
   readonly receiptOf: (id: string) => Promise<ReceiptView | undefined>
@@ -41,27 +56,25 @@ export const planOf = ({ currentSettings }: Parts<"currentSettings">, request: P
   const { matchField: field, payload, properties: given, replyTopic: named, topic, waitMillis } = request
   if (!validateTopicName(topic) || topic.startsWith("$delayed/")) return "a request needs a topic name, without a delay"
   const token = randomBytes(12).toString("hex")
-  const responseTopic = given?.responseTopic ?? named ??
+  const replyTopic = named ?? given?.responseTopic ??
     defaultReplyTopic(topic, token, currentSettings.connection.responseInformation)
-  const replyTopic = named ?? responseTopic
-  if (
-    !replyTopic.isWellFormed() || !validateTopicName(replyTopic) || parseSharedFilter(replyTopic)?.filter !== replyTopic
-  ) {
-    return "the reply topic has to be a topic name, without + and #"
-  }
+  if (!isReplyFilter(replyTopic)) return replyFilterForm
+  // [MQTT5-3.3.2-14] A filter is no Response Topic.
+  const responseTopic = given?.responseTopic ?? (validateTopicName(replyTopic) ? replyTopic : undefined)
   const key = field === undefined ? "" : fieldKey(jsonOfPayload(payload), field)
   if (key === undefined) return missingField(field ?? "")
   const correlationData = given?.correlationData ?? Buffer.from(token)
   const messageExpiryInterval = given?.messageExpiryInterval ?? expirySecondsOf(waitMillis)
   return {
     replyTopic,
+    isOwnTopic: named === undefined && given?.responseTopic === undefined,
     properties: { ...given, responseTopic, correlationData, messageExpiryInterval },
     waitMillis,
     correlationData,
     // MQTT 3 has no Correlation Data, and the default topic belongs to this request alone.
     needsCorrelation: named === undefined && given?.responseTopic !== undefined,
     match: field === undefined ? undefined : { field, key },
-    hearsItself: replyTopic === topic
+    hearsItself: matches(replyTopic, topic)
   }
 }
 
@@ -71,14 +84,9 @@ const progressText = (receipt: ReceiptView | undefined): string => {
   return statusTexts[receipt.status] + (counts === "" ? "" : `: ${counts}`)
 }
 
-/** A response takes about 0.2 ms. */
-const endsAtOnce = 16
-
 export class Requests {
   private readonly node: Needs
   private readonly listeners = new Map<string, ReplyListener>()
-  /** The requests that wait for their turn to end, by their callers. */
-  private readonly ending = new Map<string, Array<() => void>>()
 
   constructor(node: Needs) {
     this.node = node
@@ -88,7 +96,7 @@ export class Requests {
   async send(plan: Plan, caller: Caller): Promise<Outcome> {
     const { node, listeners } = this
     const { clientId, mountpoint, name, signal } = caller
-    const topic = mountpoint + plan.replyTopic
+    const [topic, askedAt] = [mountpoint + plan.replyTopic, node.scheduler.refresh()]
     const key = JSON.stringify([name, clientId, topic])
     const listener = getOrInsert(listeners, key, () => new ReplyListener(node, clientId, topic))
     const { promise: ended, reject, resolve } = Promise.withResolvers<Outcome | "timeout">()
@@ -106,8 +114,11 @@ export class Requests {
         resolve({ _tag: "Refused", message, reasonCode: ReasonCode.ServerBusy })
       }
       if (signal?.aborted === true) onGone()
-      else if (isListening === true && !state.isOver) state.isSent = true
-      if (state.isSent) listener.add(waiter)
+      else if (isListening === true && !state.isOver) {
+        state.isSent = listener.add(waiter)
+        const message = `the requests that wait on one reply topic may have at most ${maxFields} different match fields`
+        if (!state.isSent) resolve({ _tag: "Refused", message, reasonCode: ReasonCode.QuotaExceeded })
+      }
       return state.isSent
     }, () => false)
     let outcome: Outcome | "timeout"
@@ -125,7 +136,7 @@ export class Requests {
       listener.remove(waiter)
       if (--listener.users === 0 && listeners.delete(key)) listener.close()
     }
-    await this.turnOf(name)
+    await receiptsOn(node).turns.of(name)
     if (outcome !== "timeout") return outcome
     const receipt = state.id === undefined ? undefined : await caller.receiptOf(state.id)
     const progress = state.id !== undefined
@@ -133,22 +144,16 @@ export class Requests {
       : state.isSent
       ? "the broker has not acknowledged the request yet, which may still arrive"
       : "the request was not published, because another node has not confirmed the subscription"
-    const message = `no reply on ${plan.replyTopic.slice(0, 200)} within ${plan.waitMillis / 1_000} s; ${progress}`
+    const causes = await this.denialText(topic, askedAt, caller) + progress
+    const message = `no reply on ${plan.replyTopic.slice(0, 200)} within ${plan.waitMillis / 1_000} s; ${causes}`
     return { _tag: "NoReply", message, receipt }
   }
 
-  /** Thousands of replies or time-outs can come at once. Each caller ends only a few in one round of the event loop. */
-  private turnOf(name: string): Promise<void> | undefined {
-    const waiting = this.ending.get(name)
-    if (waiting !== undefined) return new Promise((resolve) => waiting.push(resolve))
-    const next: Array<() => void> = []
-    const run = (): void => {
-      for (const resolve of next.splice(0, endsAtOnce)) resolve()
-      if (next.length > 0) setImmediate(run)
-      else this.ending.delete(name)
-    }
-    this.ending.set(name, next)
-    setImmediate(run)
-    return undefined
+  /** The device may be on any node. */
+  private async denialText(filter: string, askedAt: number, { seesAllClients }: Caller): Promise<string> {
+    const asked = { filter, ageMillis: this.node.scheduler.refresh() - askedAt }
+    const [publisher] = (await askAll(receiptsOn(this.node), questions.denial, asked)).answers
+    if (publisher === undefined) return ""
+    return `the broker has denied a message${seesAllClients ? ` of ${shownClient(publisher)}` : ""} there; `
   }
 }

@@ -9,7 +9,7 @@ import {
   MessageProperties,
   NewMessage,
   NotStored,
-  subscribers,
+  publishers,
   TooFast
 } from "../../../manage/messages/api.ts"
 import { ReceiptView } from "../api.ts"
@@ -19,7 +19,7 @@ export const defaultWaitSeconds = 10
 
 const NewRequest = Schema.Struct({
   ...Struct.omit(NewMessage.fields, ["retain"]),
-  /** The topic on which a device replies that ignores the Response Topic. */
+  /** The topic or filter on which a device replies that ignores the Response Topic. */
   reply_topic: Schema.optional(Schema.String),
   /** A JSON field that has the same value in the request and in its reply. */
   match_field: Schema.optional(Schema.String.check(Schema.isMaxLength(256)))
@@ -58,8 +58,8 @@ export const RequestsApi = group("requests", {
   }).pipe(declared({
     summary: "Publish a request and wait for its reply",
     description:
-      `Subscribes to the reply topic, publishes with Response Topic and Correlation Data, and responds with the reply. The default QoS is 1. For an MQTT 3 device, name reply_topic, and perhaps a match_field. After wait=SECONDS, by default ${defaultWaitSeconds} and at most ${maxWaitSeconds}, the status is 504, and a queued request expires. The principal needs the rights to publish the request and to subscribe to the reply.`,
-    roles: subscribers,
+      `Subscribes to the reply topic, publishes with Response Topic and Correlation Data, and responds with the reply. The default QoS is 1. For an MQTT 3 device, name reply_topic, and perhaps a match_field. After wait=SECONDS, by default ${defaultWaitSeconds} and at most ${maxWaitSeconds}, the status is 504, and a queued request expires. The principal needs the rights to publish the request and to subscribe to the reply. A publisher's key reads the default reply topic, and replies within its topics.`,
+    roles: publishers,
     forTenants: "The request and the reply stay below the mount point of the tenant.",
     unaudited: "messages are traffic, and would displace the changes",
     waits: { seconds: maxWaitSeconds, for: "the reply" },

@@ -14,14 +14,28 @@ import { parkRequest } from "../../../manage/server/parkRequest.ts"
 import { deepestMessages, isObject, readJsonBody } from "../../../manage/server/readJsonBody.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
-import { findReceipt, type Needs as ReceiptsNeeds, publishWithReceipt, questionOf } from "../handlers.ts"
+import { findReceipt, type PublishingNeeds, publishWithReceipts, questionOf } from "../publishWithReceipts.ts"
 import { defaultWaitSeconds, type RequestsApi } from "./api.ts"
-import { planOf, Requests } from "./Requests.ts"
+import { type Plan, planOf, Requests } from "./Requests.ts"
 
-type Needs = ReceiptsNeeds & EventStreamParts & Parts<"overload">
+type Needs = PublishingNeeds & EventStreamParts & Parts<"overload">
 
 const refusal = (error: MessageError): Response => refused(statusOf(error.reasonCode, error.retryAfterSeconds), error)
 const invalid = (message: string): Response => refusal({ reasonCode: ReasonCode.MalformedPacket, message })
+
+const needsTopics = "a publisher's key reads a reply only within its topics, or on the default reply topic. " +
+  "Make a key with: emqttd ctl keys add NAME --role publisher --topic REQUESTS --topic REPLIES"
+
+/**
+ * Returns the principal whose rights count for the reply. A publisher's key without topics may publish anywhere, but was
+ * granted nothing to read. Each key may read a topic that the broker has made up for its request.
+ */
+const asListener = (principal: Principal, { isOwnTopic }: Plan): Principal | undefined => {
+  const { role, subject } = principal
+  if (role !== "publisher") return principal
+  if (isOwnTopic) return { ...principal, subject: { ...subject, superuser: true, rules: undefined } }
+  return subject.rules === undefined ? undefined : principal
+}
 
 export const handlers: Handlers<typeof RequestsApi, Needs> = (node) => {
   const requests = new Requests(node)
@@ -31,19 +45,28 @@ export const handlers: Handlers<typeof RequestsApi, Needs> = (node) => {
     if (typeof read === "string") return invalid(read)
     const plan = planOf(node, { ...read, waitMillis })
     if (typeof plan === "string") return invalid(plan)
-    const reader = new StreamReader(node, principal, [plan.replyTopic], () => {})
+    const listener = asListener(principal, plan)
+    if (listener === undefined) return refusal({ reasonCode: ReasonCode.NotAuthorized, message: needsTopics })
+    const reader = new StreamReader(node, listener, [plan.replyTopic], () => {})
     try {
       const granted = await reader.authorize()
       if ("error" in granted) {
-        return refusal({ ...granted.error, message: `cannot subscribe to the reply topic: ${granted.error.message}` })
+        const isOfKey = principal.role === "publisher" && granted.error.reasonCode === ReasonCode.NotAuthorized
+        const message = isOfKey ? needsTopics : `cannot subscribe to the reply topic: ${granted.error.message}`
+        return refusal({ ...granted.error, message })
       }
       const outcome = await requests.send(plan, {
         name: principal.name,
         clientId: sessionIdOfPrincipal(principal),
         mountpoint: mountOf(node, principal).mountpoint,
+        seesAllClients: principal.role === "administrator" && principal.tenant === undefined,
         signal: request.signal,
-        publish: async (ready) =>
-          await ready ? publishWithReceipt(node, { ...read, properties: plan.properties }, principal) : undefined,
+        publish: async (ready) => {
+          if (!await ready) return undefined
+          const outcome = await publishWithReceipts(node, [{ ...read, properties: plan.properties }], principal)
+          if ("error" in outcome) return outcome.error
+          return outcome.results.find(({ reasonCode }) => reasonCode >= 0x80) ?? outcome.ids[0]
+        },
         receiptOf: async (id) => {
           const found = await findReceipt(node, questionOf(id, principal, {}))
           return "id" in found ? found : undefined

@@ -2,20 +2,21 @@
 import type { ProgramReceipts, ReceiptWait, SendMessage } from "../../../manage/feature/ProgramReceipts.ts"
 import type { Parts } from "../../../manage/server/NodeParts.ts"
 import type { PublishProperties } from "../../../mqtt/Packet.ts"
-import { receiptIdProperty } from "../../../mqtt/receiptId.ts"
-import type { Needs } from "../handlers.ts"
+import { findReceipt } from "../publishWithReceipts.ts"
 import { receiptsOn } from "../ReceiptsService.ts"
 import { planOf, Requests } from "./Requests.ts"
 
 const principal = { name: "library", role: "administrator" } as const
 
-export const programReceipts = (node: Needs & Parts<"eventStreams" | "router">): ProgramReceipts => {
+export const programReceipts = (
+  node: Parts<"clusteredNode" | "currentSettings" | "eventStreams" | "extensions" | "router" | "scheduler">
+): ProgramReceipts => {
   const requests = new Requests(node)
 
   const publish = (properties: PublishProperties | null, send: SendMessage, ready?: Promise<boolean>) =>
-    receiptsOn(node).publishers.expect(principal.name, async (id) => {
-      const userProperties = [[receiptIdProperty, id] as const, ...properties?.userProperties ?? []]
-      await send({ ...properties, userProperties }, ready)
+    receiptsOn(node).publishers.expect(principal.name, async (withId) => {
+      const [id, stamped] = withId(properties)
+      await send(stamped, ready)
       return id
     })
 
@@ -25,8 +26,6 @@ export const programReceipts = (node: Needs & Parts<"eventStreams" | "router">):
     const stream = { end: () => stop.abort() }
     node.eventStreams.add(stream)
     try {
-      // The handlers load the HTTP modules of Effect, which most programs never need.
-      const { findReceipt } = await import("../handlers.ts")
       return await findReceipt(node, { id, principal, ...wait }, stop.signal)
     } finally {
       node.eventStreams.delete(stream)
@@ -43,6 +42,7 @@ export const programReceipts = (node: Needs & Parts<"eventStreams" | "router">):
         name: principal.name,
         clientId: "",
         mountpoint: "",
+        seesAllClients: true,
         publish: async (ready) => {
           const id = await publish(plan.properties, send, ready)
           return await ready ? id : undefined

@@ -3,7 +3,7 @@
 import type { Broker } from "../../../../src/app/Broker.ts"
 import { circumstancesOf } from "../../../../src/features/receipts/readReceipt.ts"
 import { receiptsOn } from "../../../../src/features/receipts/ReceiptsService.ts"
-import { viewOf } from "../../../../src/features/receipts/view.ts"
+import * as views from "../../../../src/features/receipts/view.ts"
 import type { Finding } from "../check.ts"
 import type { Site } from "../Machine.ts"
 import { plannedFaults } from "../modes.ts"
@@ -30,7 +30,9 @@ export const watchReceipts = (site: Site, world: World) => {
       apply.call(own, receipt, receiver, holder, change, details)
     }
     own.onSettled = (receipt) => {
-      const view = viewOf(receipt, { seesNames: true, isConfined: false }, circumstancesOf(own, broker, receipt))
+      const now = circumstancesOf(own, broker, receipt)
+      const receivers = views.listed(receipt, now).map((one) => views.rowOf(receipt, one, { now }))
+      const view = { ...views.summaryOf(receipt, now), receivers }
       world.trace?.(`${node}: ${view.id} is ${summaryOf(view)}`)
       shown.push({ at: world.now, broker, view })
       onSettled(receipt)

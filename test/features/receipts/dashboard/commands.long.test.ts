@@ -59,7 +59,7 @@ describe.skipIf(chromiumMissing !== undefined)("receipts in the dashboard", pati
     await ui.fill(ui.details, { Topic: "valve/+" }, "Send")
     await ui.details.getByRole("alert").waitFor()
     await ui.fill(ui.details, { Topic: "elsewhere", Payload: "open" }, "Send")
-    await ui.sees("has no subscription of its own to the topic", latest())
+    await ui.sees("has no subscription of its own to the topic", ui.details)
     await ui.details.getByLabel("Expires after").selectOption("1 hour")
     await ui.fill(ui.details, { Topic: "valve/command" }, "Send")
     await ui.sees("queued: offline since", latest())
@@ -74,6 +74,32 @@ describe.skipIf(chromiumMissing !== undefined)("receipts in the dashboard", pati
     assert.closeTo(command.properties.messageExpiryInterval, 3_600, 600)
     await ui.sees("in flight", latest())
     await awake.acknowledge(command)
+    await ui.sees("acknowledged after", latest())
+    await awake.disconnect()
+  })
+
+  it("shows the commands of a backend, cancels one, and sends a lost one again", async () => {
+    const post = (payload: string, properties = {}) =>
+      broker.api("POST", "receipts", { topic: "valve/command", payload, properties })
+    const confirm = async (verb: string) => {
+      await ui.press(verb, latest())
+      await ui.press(verb, ui.page.getByRole("dialog"))
+    }
+    await post("flush")
+    await ui.sees("queued", latest())
+    await confirm("Cancel command")
+    await ui.sees("cancelled", latest())
+    const awake = await connect("valve")
+    await post("close")
+    awake.send({
+      cmd: "puback",
+      messageId: (await awake.receive("publish", { payload: "close" })).messageId,
+      reasonCode: 0x83
+    })
+    await ui.sees("lost: the receiver refused it", latest())
+    await check("lost")
+    await confirm("Send again")
+    await awake.acknowledge(await awake.receive("publish", { payload: "close" }))
     await ui.sees("acknowledged after", latest())
     await awake.disconnect()
   })
@@ -102,6 +128,7 @@ describe.skipIf(chromiumMissing !== undefined)("receipts in the dashboard", pati
     const send = async (offered: string) => {
       await ui.press("Send a command…")
       assert.strictEqual(await topic(), offered)
+      // The tenant does not see the operator's command.
       assert.strictEqual(await latest().count(), 0)
       await ui.press("Send", ui.details)
       await ui.sees("acknowledged after", latest())
@@ -112,7 +139,8 @@ describe.skipIf(chromiumMissing !== undefined)("receipts in the dashboard", pati
     await send("command")
     await logIn("bob", "clients?open=logger")
     await ui.sees("valve/command", ui.details)
-    assert.notInclude(await ui.details.innerText(), "Command")
+    await ui.sees("acknowledged after", latest())
+    assert.notInclude(await ui.details.innerText(), "Send a command")
     await ui.close()
   })
 })

@@ -1,15 +1,16 @@
 // Reads the time span of a request.
 import { Effect } from "effect"
-import { parseTime } from "../../broker/stream/streamFilter.ts"
-import { Invalid } from "../../manage/errors.ts"
-import type { Parts } from "../../manage/server/NodeParts.ts"
-import type { EntryFilter } from "./api.ts"
+import { parseTime } from "../broker/stream/streamFilter.ts"
+import { Invalid } from "./errors.ts"
+import type { Parts } from "./server/NodeParts.ts"
+
+export type SpanQuery = { readonly [Name in "since" | "until"]?: string | undefined }
 
 /** By the broker's clock. */
 export type Span = Record<"since" | "until", number>
 
 export const spanOf = Effect.fnUntraced(
-  function* ({ scheduler }: Parts<"scheduler">, query: Pick<EntryFilter, "since" | "until">) {
+  function* ({ scheduler }: Parts<"scheduler">, query: SpanQuery) {
     const { clock } = scheduler
     const span: Span = { since: -Infinity, until: Infinity }
     for (const name of ["since", "until"] as const) {

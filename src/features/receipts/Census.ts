@@ -1,0 +1,41 @@
+// Counts the receivers of a large receipt by their states, so that a reader need not look at each. Plain state of a Receipt.
+import { getOrInsert } from "../../base/std/collections.ts"
+import { Receiver } from "./Receiver.ts"
+
+interface Group {
+  /** A copy of a receiver whose last change is committed. */
+  readonly sample: Receiver
+  size: number
+}
+
+/** Receivers with the same key have the same outcome for a reader (view.ts). */
+const keyOf = ({ isHeldHere, kind, name, nodes, state }: Receiver): string =>
+  `${state} ${isHeldHere} ${kind === "node" ? name : nodes.join()}`
+
+export class Census {
+  private readonly byKey = new Map<string, Group>()
+  /** The finished receivers whose last change may not be committed yet. */
+  private readonly finishing = new Set<Receiver>()
+
+  constructor(receivers: ReadonlyArray<Receiver>) {
+    for (const receiver of receivers) this.count(receiver, 1)
+  }
+
+  count(receiver: Receiver, sign: 1 | -1): void {
+    if (sign > 0 && !receiver.isOpen) this.finishing.add(receiver)
+    else if (sign > 0 || !this.finishing.delete(receiver)) this.groupOf(receiver).size += sign
+  }
+
+  *groups(committed: number): Iterable<readonly [Receiver, number]> {
+    for (const receiver of this.finishing) {
+      if (receiver.batch > committed) yield [receiver, 1]
+      else if (this.finishing.delete(receiver)) this.groupOf(receiver).size++
+    }
+    for (const { sample, size } of this.byKey.values()) if (size > 0) yield [sample, size]
+  }
+
+  private groupOf(receiver: Receiver): Group {
+    const copy = () => Object.assign(new Receiver(receiver.name), receiver, { batch: 0 })
+    return getOrInsert(this.byKey, keyOf(receiver), () => ({ sample: copy(), size: 0 }))
+  }
+}
