@@ -1331,6 +1331,8 @@ export interface BrokerSettings {
     readonly when_full?: "drop_oldest_qos0_first" | "drop_oldest" | "drop_newest" | undefined
     /** Whether the broker queues QoS 0 messages for offline clients. With false, it queues only messages with QoS 1 and 2 for them. */
     readonly store_qos0?: boolean | undefined
+    /** Topic filters for which a queue keeps only the latest message of each topic, such as ["devices/+/setpoint"]. A newer message replaces the one that waits for a session, a shared group or a bridge. A message in flight stays, and one with QoS 0 never replaces one with QoS 1 or 2. The filters see the whole topic, with the mount point of a listener or a tenant. A new filter also applies to the messages that wait already (docs/reference/limits.md). */
+    readonly latest_only?: ReadonlyArray<string> | undefined
     /** Memory for the waiting messages of all sessions together, "0B" to "1TiB". "0B" = a third of the memory that node.memory_high_watermark allows. A message counts once, however many sessions wait for it, plus 200 bytes for each of them. At this limit, the largest sessions of the largest owners leave their messages on disk and pause. If that is not enough, they drop messages according to when_full, and every drop is counted. Packets that clients have not read yet may take half of this size, and so may incomplete incoming packets (docs/reference/limits.md). */
     readonly max_memory?: string | number | undefined
   } | undefined

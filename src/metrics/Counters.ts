@@ -195,6 +195,10 @@ export class Counters {
   retained_deletions_forgotten_total = 0
   /** Deleted from a queue by an administrator. */
   deliveries_deleted_total = 0
+  /** Replaced in a queue by a newer message of their topic (`queue.latest_only`). */
+  deliveries_replaced_total = 0
+  /** Times that the index of `queue.latest_only` had no memory for a message, so that no newer one could replace it. */
+  latest_only_unindexed_total = 0
   /** Deliveries that have become dead letters. The counter of their cause has them too. */
   dead_letters_kept_total = 0
   dead_letters_resent_total = 0

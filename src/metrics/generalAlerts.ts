@@ -151,7 +151,12 @@ export const operatorForbids: NoAlert = {
 
 export const nothingIsLost: NoAlert = {
   because: "No message is lost, and the broker handles it without a person.",
-  counters: ["pubrel_digests_dropped_total", "pubrel_timed_out_total", "wills_outdated_total"]
+  counters: [
+    "latest_only_unindexed_total",
+    "pubrel_digests_dropped_total",
+    "pubrel_timed_out_total",
+    "wills_outdated_total"
+  ]
 }
 
 export const operatorChose: NoAlert = { because: "It repeats what the operator has chosen in the settings." }

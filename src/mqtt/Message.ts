@@ -77,6 +77,8 @@ export interface Recorded {
    * True if the store could not save the message and its publisher got an error. It is then neither stored nor sent.
    */
   withdrawn: boolean
+  /** Set if the message has replaced an older one in a queue. It cannot be withdrawn then, because that one is gone. */
+  hasReplaced?: true
 }
 
 /** Values that most messages do not need. A smaller Message makes the whole packet path faster. */

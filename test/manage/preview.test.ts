@@ -217,3 +217,16 @@ it("a confirmation covers up to a tenth more, and nothing else", () => {
   expect([losing(0), losing(110), losing(111), losing(1, "of stream t")].map((one) => exceeds(one, confirm)))
     .toEqual([false, false, true, true])
 })
+
+it("says that a new filter of queue.latest_only may delete waiting messages, and then it does", async () => {
+  const [a] = await start("", "a")
+  await leave(a, "away", "#")
+  await publish(a, [...times(3, "set/a"), "log"])
+  const change = (filter: string, isDryRun: boolean) =>
+    call(a, "PATCH", "config", { set: { "queue.latest_only": [filter] }, dry_run: isDryRun })
+  expect((await change("set/#", true)).preview).toMatchObject({ may_delete: 3, needs_confirmation: true })
+  await change("set/#", false)
+  expect((await change("set/a", true)).preview.may_delete).toBe(0)
+  await publish(a, ["set/a"])
+  expect(a.broker.sessions.get("away")?.pending).toBe(2)
+})

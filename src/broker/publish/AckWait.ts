@@ -110,7 +110,7 @@ export class AckWait {
    * waits for nothing. Only the queues of this node give a message back. If it has gone elsewhere too, its outcome is open.
    */
   withdraw(journal: Pick<Journal, "withdraw">): boolean {
-    if (this.isLasting || this.forward?.isDurable === true) return false
+    if (this.isLasting || this.recorded?.hasReplaced === true || this.forward?.isDurable === true) return false
     this.batch = 0
     this.forward = null
     if (this.recorded !== undefined) journal.withdraw(this.recorded)

@@ -64,6 +64,8 @@ export interface DeadLetterKeeper {
   adopt(queue: DeadLetterQueue): void
   /** Records a copy of the delivery in the open batch. */
   add(addressee: Addressee, reason: GiveUpReason, delivery: GivenUp): void
+  /** Has the time of the newest message that a session has sent on a topic of `queue.latest_only`, or -Infinity. */
+  readonly sent: { newestAt(sessionId: string, topic: string): number }
 }
 
 export interface GiveUpServices {

@@ -14,16 +14,21 @@ import { deletedUserOf, epochColumn, verifiedUserOf } from "./access/sessionHold
 import { hasExpired } from "./doubt/heldMessages.ts"
 import { isHeld } from "./doubt/sessionEnd.ts"
 import type { Addressee } from "./giveUp.ts"
+import { GroupQueue } from "./groups/GroupQueue.ts"
+import { isLatestOnly, openLatest, takesPart } from "./outgoing/LatestOnly.ts"
 import { sizeOf } from "./outgoing/MemoryHolder.ts"
+import type { Outgoing } from "./outgoing/Outgoing.ts"
 import { storedCapacityOf } from "./outgoing/queueCapacity.ts"
 import type { Session } from "./Session.ts"
 import type { Sessions } from "./Sessions.ts"
+import type { SessionServices } from "./SessionServices.ts"
 
 /**
  * "no_session": this node has no persistent session or group of the receiver. "busy": its queue is half full, or its
  * session is moving or being checked. Then the later deliveries are busy too, so that they keep their order.
+ * "replaced": the topic is one of `queue.latest_only`, and the receiver has a newer message.
  */
-export type Redelivery = "queued" | "no_session" | "other_user" | "denied" | "qos_0" | "expired" | "busy"
+export type Redelivery = "queued" | "no_session" | "other_user" | "denied" | "qos_0" | "expired" | "replaced" | "busy"
 
 export interface RedeliveryRequest {
   readonly addressee: Addressee
@@ -62,7 +67,10 @@ const queueAll = (
   { addressee, isDryRun, rows }: RedeliveryRequest
 ): ReadonlyArray<Redelivery> => {
   const { isGroup, receiver } = addressee
-  const toSession = session === undefined ? "no_session" : obstacleOf(session, addressee) ?? taker(session, isDryRun)
+  const findNewer = newerFinder(services, isDryRun)
+  const toSession = session === undefined
+    ? "no_session"
+    : obstacleOf(session, addressee) ?? taker(session, isDryRun, findNewer)
   const queueOne = (row: StoredDelivery): Redelivery => {
     // A job begins again without its failed attempts.
     const message = messageOf({ ...row.stored, attempts: undefined }, services.topics)
@@ -71,6 +79,8 @@ const queueAll = (
     if (key === undefined) return typeof toSession === "string" ? toSession : toSession(message, row)
     const queue = services.router.queues.open(key)
     if (queue === undefined) return "no_session"
+    const newer = queue instanceof GroupQueue ? findNewer(message, queue.route, () => placesOf(queue)) : undefined
+    if (newer !== undefined) return newer
     if (isDryRun) return "queued"
     if (queue.isOverfull || services.router.queues.isFull(key, message)) return "busy"
     queue.takeOver(message)
@@ -78,6 +88,38 @@ const queueAll = (
   }
   let last: Redelivery | undefined
   return rows.map((row) => last = last === "busy" ? last : queueOne(row))
+}
+
+/** Where a newer message for the receiver may wait, and the clients that may have got one. */
+interface Places {
+  readonly queues: ReadonlyArray<Outgoing>
+  readonly clients: ReadonlyArray<{ readonly clientId: string }>
+}
+
+const placesOf = ({ members, subQueues }: GroupQueue): Places => ({
+  queues: subQueues.all.map(({ outgoing }) => outgoing),
+  clients: [...members.all]
+})
+
+/** Returns the function that keeps a delivery from following a newer message on a topic of `queue.latest_only`. */
+const newerFinder = ({ deadLetters, settings }: SessionServices, isDryRun: boolean) => {
+  const resentTopics = new Set<string>()
+  return (message: Message, route: Route, places: () => Places): "replaced" | "busy" | undefined => {
+    const { receivedAt, topic } = message
+    if (!isLatestOnly(settings.queue.latestOnly, topic)) return undefined
+    const { clients, queues } = places()
+    const indexes = queues.flatMap((queue) => openLatest(queue, message) ?? [])
+    if (!isDryRun && indexes.some(({ isScanning }) => isScanning)) return "busy"
+    // Of two messages with the same time, the waiting one is newer, unless this request has queued it.
+    const isNewer = (at: number) => at > receivedAt || (at === receivedAt && !resentTopics.has(topic))
+    if (indexes.some((index) => isNewer(index.newestAt(message, route)))) return "replaced"
+    const sent = deadLetters.keeper?.sent
+    if (clients.some(({ clientId }) => sent !== undefined && sent.newestAt(clientId, topic) > receivedAt)) {
+      return "replaced"
+    }
+    resentTopics.add(topic)
+    return undefined
+  }
 }
 
 const obstacleOf = (session: Session, addressee: Addressee): Redelivery | undefined => {
@@ -94,7 +136,7 @@ const obstacleOf = (session: Session, addressee: Addressee): Redelivery | undefi
 }
 
 /** Returns the function that queues one delivery, in the turn of the session. */
-const taker = (session: Session, isDryRun: boolean) => {
+const taker = (session: Session, isDryRun: boolean, findNewer: ReturnType<typeof newerFinder>) => {
   const client = session.isOfClient ? clientOf(session) : undefined
   // The session checks only the deliveries of its present subscriptions by itself.
   const byTopic = client && new ReadAuthorizer(session, { client, denials: new Map(), checksAll: false }, null)
@@ -113,6 +155,10 @@ const taker = (session: Session, isDryRun: boolean) => {
     const isSubscribed = subscriptions?.get(route.topicFilter) !== undefined
     if (session.isOfClient && !isSubscribed && byTopic?.allows(message, route) !== true) return "denied"
     if (outgoing.acl?.allows(message, route) === false) return "denied"
+    const newer = takesPart(session)
+      ? findNewer(message, route, () => ({ queues: [outgoing], clients: [session] }))
+      : undefined
+    if (newer !== undefined) return newer
     if (isDryRun) return "queued"
     if (!hasRoom(session, message)) return "busy"
     const record = durable?.deliver(message, route, row.retain) ?? null

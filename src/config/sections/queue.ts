@@ -1,6 +1,7 @@
 // `[queue]`: messages that wait for clients.
 import { choice, integer, size, trueOrFalse } from "../settingCodecs.ts"
 import { section, setting } from "../table.ts"
+import { plainFilters } from "./streams.ts"
 
 export const whenFull = choice(["drop_oldest_qos0_first", "drop_oldest", "drop_newest"])
 
@@ -43,6 +44,13 @@ export const queue = section({
   isLive: true,
   fields: {
     ...sessionQueue,
+    latestOnly: setting("latest_only", "Keep only the latest message", plainFilters, [], "uniform")`
+      Topic filters for which a queue keeps only the latest message of each topic, such as ["devices/+/setpoint"]. A
+      newer message replaces the one that waits for a session, a shared group or a bridge.
+
+      A message in flight stays, and one with QoS 0 never replaces one with QoS 1 or 2. The filters see the whole topic,
+      with the mount point of a listener or a tenant. A new filter also applies to the messages that wait already
+      (docs/reference/limits.md).`,
     maxMemoryBytes: setting("max_memory", "Memory for queues", size("0B", "1TiB"), "0B")`
       Memory for the waiting messages of all sessions together, {range}. "0B" = a third of the memory that
       node.memory_high_watermark allows. A message counts once, however many sessions wait for it, plus 200 bytes for

@@ -6,10 +6,13 @@ import { defaultsOf, type Named, namedSection, setting, tableCodec, type ValuesO
 export const isPlainFilter = (text: string): boolean =>
   validateTopicFilter(text) && !/^\$(share|queue|local|stream|s)\//.test(text)
 
-const filters = textList(`topic filters such as "sensors/#", without a prefix such as $share/`, isPlainFilter)
+export const plainFilters = textList(
+  `topic filters such as "sensors/#", without a prefix such as $share/`,
+  isPlainFilter
+)
 
 const fields = {
-  filters: setting("filters", "Filters", filters, ["sensors/#"], "required")`
+  filters: setting("filters", "Filters", plainFilters, ["sensors/#"], "required")`
     The topic filters of the messages that the stream keeps. Required.`,
   isPerTenant: setting("per_tenant", "One history for each tenant", trueOrFalse, false)`
     Keeps a separate history for each tenant. The filters are then topics as tenants see them, and all limits apply to

@@ -22,6 +22,7 @@ import { storedSize } from "../../store/storedMessage.ts"
 import { deadLettersDisplaced } from "./alerts.ts"
 import { comparePlaces, endOf, Entry, idOf, keyOf, type Part } from "./Entry.ts"
 import { inOrderOfGivingWay } from "./givingWay.ts"
+import { SentValues } from "./SentValues.ts"
 import type { DeadLetterSettings } from "./settings.ts"
 
 export type LetterNeeds = Parts<
@@ -51,10 +52,12 @@ export class DeadLetters implements DeadLetterKeeper, SpaceUser {
   /** The letters have come to take more than `maxBytes`. */
   readonly onExcess = new Signal()
   readonly node: LetterNeeds
+  readonly sent: SentValues
   private readonly byKey = new Map<string, Entry>()
 
   constructor(node: LetterNeeds) {
     this.node = node
+    this.sent = new SentValues(node)
   }
 
   private get settings(): DeadLetterSettings {

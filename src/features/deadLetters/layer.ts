@@ -3,8 +3,10 @@
 import { Context, Effect, FiberHandle, Layer } from "effect"
 import { sumOf } from "../../base/std/collections.ts"
 import { shownClient, shownId } from "../../config/sessionIds.ts"
+import type { Settings } from "../../config/Settings.ts"
 import { decide } from "../../manage/feature/Deciders.ts"
 import { addHooks } from "../../manage/feature/Extension.ts"
+import { observerPlace } from "../../manage/feature/observe.ts"
 import { parts } from "../../manage/feature/parts.ts"
 import type { Target } from "../../manage/removal/Target.ts"
 import { type Parts, selectInSlices } from "../../manage/server/NodeParts.ts"
@@ -59,6 +61,9 @@ export const layer = Layer.effectContext(Effect.gen(function* () {
   const { leaks, log, scheduler, sessions } = node
   const letters = new DeadLetters(node)
   yield* decide("deadLetters", letters)
+  const setObserver = yield* observerPlace
+  const watchSentValues = ({ queue }: Settings) => setObserver(queue.latestOnly.length > 0 ? letters.sent : null)
+  watchSentValues(node.currentSettings)
 
   const [shortening, reviewing] = [yield* FiberHandle.makeRuntime<never>(), yield* FiberHandle.makeRuntime<never>()]
   const shorten = Effect.catch(
@@ -79,7 +84,11 @@ export const layer = Layer.effectContext(Effect.gen(function* () {
   }
 
   yield* addHooks({
-    apply: (_, change) => Effect.sync(() => change && keepLimits()),
+    apply: (settings, change) =>
+      Effect.sync(() => {
+        watchSentValues(settings)
+        if (change) keepLimits()
+      }),
     afterChecks: () => {
       keepLimits()
       if (scheduler.now < reviewAt || !letters.isKeeping) return

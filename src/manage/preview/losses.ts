@@ -5,8 +5,12 @@ import { inSlices, type Work } from "../../base/otp/inSlices.ts"
 import { getOrInsert, sumOf } from "../../base/std/collections.ts"
 import { formatDuration } from "../../base/std/Quantity.ts"
 import { queuedBytesOf } from "../../broker/consumer/WaitingMessages.ts"
+import { GroupQueue } from "../../broker/session/groups/GroupQueue.ts"
 import { refusesWhenFull } from "../../broker/session/groups/Members.ts"
 import { queueMemory } from "../../broker/session/memoryGuard.ts"
+import { isLatestOnly, takesPart } from "../../broker/session/outgoing/LatestOnly.ts"
+import { sizeOf } from "../../broker/session/outgoing/MemoryHolder.ts"
+import type { Outgoing } from "../../broker/session/outgoing/Outgoing.ts"
 import { endsSoonerWith } from "../../broker/session/persistentExpiry.ts"
 import { historyLosses } from "../../broker/stream/historyLosses.ts"
 import type { Stream } from "../../broker/stream/Stream.ts"
@@ -15,6 +19,7 @@ import { leastCapacity } from "../../config/sections/queue.ts"
 import { generationOf } from "../../config/sessionIds.ts"
 import type { Settings, StreamSettings } from "../../config/Settings.ts"
 import { zonedSettings } from "../../config/zonedSettings.ts"
+import { covers } from "../../mqtt/topicRelations.ts"
 import type { SettingsHost } from "../config/stored/SettingsHost.ts"
 import type { Parts } from "../server/NodeParts.ts"
 import type { Cost } from "./schemas.ts"
@@ -40,7 +45,12 @@ export const lossesOfSettings = Effect.fnUntraced(function* (host: SettingsHost,
     ({ load }) => Effect.flatMap(Effect.promise(load), ({ costsOf }) => costsOf(host, next))
   )
   const ofCore = yield* inSlices(host.scheduler, function* () {
-    return [...yield* ofStreams(host, next), ...yield* ofQueues(host, next), ...yield* ofRetained(host, next)]
+    return [
+      ...yield* ofStreams(host, next),
+      ...yield* ofQueues(host, next),
+      ...yield* ofLatestOnly(host, next),
+      ...yield* ofRetained(host, next)
+    ]
   })
   return [...ofCore, ...ofFeatures.flat()]
 })
@@ -170,6 +180,31 @@ function* ofQueues(host: SettingsHost, next: Settings): Work<ReadonlyArray<Cost>
       ]
     })
   ]
+}
+
+/** The topics of messages on disk are not known, so all of these count. */
+function* ofLatestOnly({ currentSettings, groups, sessions }: SettingsHost, next: Settings): Work<ReadonlyArray<Cost>> {
+  const added = next.queue.latestOnly.filter((one) => !currentSettings.queue.latestOnly.some((old) => covers(old, one)))
+  if (added.length === 0) return []
+  const amounts: Array<Amount> = []
+  const count = (outgoing: Outgoing): number => {
+    const inMemory = outgoing.queuedInMemory()
+    const matching = inMemory.filter(({ message }) => isLatestOnly(added, message.topic))
+    amounts.push(outgoing.onDisk, {
+      messages: matching.length,
+      bytes: sumOf(matching, ({ message }) => sizeOf(message))
+    })
+    return 1 + inMemory.length
+  }
+  for (const session of [...sessions.all()]) {
+    const { outgoing, stored } = session.details
+    if (outgoing === null && takesPart(session)) amounts.push({ messages: stored, bytes: queuedBytesOf(session) })
+    yield outgoing !== null && takesPart(session) ? count(outgoing) : 1
+  }
+  const subQueues = [...groups.values()].flatMap((queue) => queue instanceof GroupQueue ? queue.subQueues.all : [])
+  for (const { outgoing } of subQueues) yield count(outgoing)
+  const detail = "at most, if a newer message of the same topic waits behind them (queue.latest_only)"
+  return [costOf("may_delete", "queued_messages", amounts, detail)]
 }
 
 // --- retained messages -----------------------------------------------------------------------------------------------

@@ -2,6 +2,7 @@
 // scenarios.long.test.ts runs this file. It prints one line for each scenario, and arguments choose some by their names.
 import assert from "node:assert/strict"
 import { giveBackScenarios } from "./giveBackScenarios.ts"
+import { latestScenarios } from "./latestScenarios.ts"
 import { leaveScenarios } from "./leaveScenarios.ts"
 import { indexScenarios } from "./indexScenarios.ts"
 import { oldCopyScenarios } from "./oldCopyScenarios.ts"
@@ -62,6 +63,7 @@ const endLater = async (stage: Stage, how: "close" | "vanish"): Promise<void> =>
 const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
   ...giveBackScenarios,
   ...indexScenarios,
+  ...latestScenarios,
   ...oldCopyScenarios,
   ...orderScenarios,
   ...positionScenarios,

@@ -7,6 +7,7 @@ import { allow } from "../../../src/access/authentication/Authenticator.ts"
 import { Flapping } from "../../../src/access/bans/Bans.ts"
 import { sumOf } from "../../../src/base/std/collections.ts"
 import { sessionIdOf, shownClient } from "../../../src/config/sessionIds.ts"
+import { SentValues } from "../../../src/features/deadLetters/SentValues.ts"
 import { neverSeen } from "../../../src/features/devices/DeviceRecord.ts"
 import { devicesOn } from "../../../src/features/devices/DevicesService.ts"
 import { sensorKey } from "../../../src/features/devices/gateways/Report.ts"
@@ -69,6 +70,13 @@ const tables: Record<string, () => Table | Promise<Table>> = {
     return {
       add: ({ id }) => alerts.reportOfClient(loss, id, ""),
       has: ({ id }) => alerts.active.some(({ subject }) => subject === shownClient(id))
+    }
+  },
+  "values sent on latest-only topics": () => {
+    const sent = new SentValues({ currentSettings: { queue: { latestOnly: ["#"] } } }, 50)
+    return {
+      add: (entry) => sent.delivered(entry.id, messageOf(entry)),
+      has: ({ id, topic }) => sent.newestAt(id, topic) === 1
     }
   },
   "history of alerts": () => {

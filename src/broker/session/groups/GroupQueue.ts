@@ -204,7 +204,8 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   holdsBack(message: Message): boolean {
     const { subQueues } = this
     if (message.qos === 0 ? !subQueues.hasQos0 : subQueues.isEmpty) return false
-    return subQueues.main.reserve(message) || this.makeRoom() || !subQueues.mayBeOvertaken
+    const { main } = subQueues
+    return main.reserve(message) || main.hasPlaceFor(message) || this.makeRoom() || !subQueues.mayBeOvertaken
   }
 
   /** A burst can fill the queue before its turn, although a member has room. Returns true if a message has left. */
@@ -233,7 +234,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     // A sub-queue may be set to keep no messages with QoS 0.
     if (message.qos === 0 ? this.isRefused(message) : this.isDenied(message)) return this.refusals.add(message, "new")
     const { main } = this.subQueues
-    if (!main.reserve(message) && this.keepsJobs) main.protectJobs(message)
+    if (!main.reserve(message) && this.keepsJobs && !main.hasPlaceFor(message)) main.protectJobs(message)
     main.add(message, this.isStored, true)
   }
 
@@ -379,7 +380,8 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
       const subQueue = deferred !== null && deferred.size > 0 ? deferred : this.subQueues.next()
       const first = subQueue?.first
       if (subQueue === undefined || first === undefined) return this.subQueues.read(true)
-      if (subQueue.dropObsolete(first) || this.give(subQueue, first, present)) continue
+      if (subQueue.dropObsolete(first) || subQueue.dropReplaced(first, this.subQueues.main)) continue
+      if (this.give(subQueue, first, present)) continue
       // An idle member that does not accept this message may accept the next one.
       const { group } = present
       if (group?.tiesMessages !== false) return

@@ -89,7 +89,7 @@ export class GroupQueues implements Groups, QueueList, Queues {
   isFull(key: string, message: Message): boolean {
     const { router } = this.services()
     const queue = this.get(key)
-    if (queue?.isFull === true) return true
+    if (queue?.isFull === true && !queue.subQueues.main.hasPlaceFor(message)) return true
     const group = router.share(key)
     if (group === undefined) return false
     if (isTiedToFull(group, message)) return true

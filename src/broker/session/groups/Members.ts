@@ -9,6 +9,7 @@ import type { Message } from "../../../mqtt/Message.ts"
 import type { QoS } from "../../../mqtt/Packet.ts"
 import type { Picker } from "../../router/Queues.ts"
 import type { Route, Subscriber } from "../../router/Route.ts"
+import { latestOf } from "../outgoing/LatestOnly.ts"
 import { sizeOf } from "../outgoing/MemoryHolder.ts"
 import { capacityOf, type CapacityParts, mayGrow, type QueueClient, type QueueLoad } from "../outgoing/queueCapacity.ts"
 import type { SessionServices } from "../SessionServices.ts"
@@ -174,6 +175,7 @@ export const isTiedToFull = (group: Picker, message: Message): boolean => {
   const messages = outgoing.queuedMessages - outgoing.queue.qos0Size + inbox.messageCount
   const bytes = outgoing.queuedBytes - outgoing.queue.qos0Bytes
   if (inbox.messageCount < outgoing.room || !refusesWhenFull(services)) return false
+  if (latestOf(outgoing)?.hasPlaceFor(message, route, isDurable(route)) === true) return false
   return messages >= capacityOf(services, subscriber, outgoing, isDurable(route)) ||
     (bytes > 0 && bytes + (inbox.messageCount + 1) * sizeOf(message) > services.settings.queue.maxBytes)
 }

@@ -18,6 +18,7 @@ import { hasExpired, holdExpired } from "../doubt/heldMessages.ts"
 import { DurableState } from "../DurableState.ts"
 import { type Addressee, deadLettersRow, giveUpQueue, groupAddressee } from "../giveUp.ts"
 import { spillAbsent } from "../outgoing/eviction.ts"
+import { latestOf, openLatest } from "../outgoing/LatestOnly.ts"
 import { sizeOf } from "../outgoing/MemoryHolder.ts"
 import { Outgoing } from "../outgoing/Outgoing.ts"
 import type { QueuedDelivery } from "../outgoing/OutgoingQueue.ts"
@@ -143,6 +144,14 @@ export class SubQueue implements Subscriber, Waiter {
     return size < queue.capacity && wanted <= queue.maxBytes
   }
 
+  /** True if the message needs no room, because it replaces a waiting one. */
+  hasPlaceFor(message: Message): boolean {
+    const latest = openLatest(this.outgoing, message)
+    if (latest === null) return false
+    this.reserve(message)
+    return latest.hasPlaceFor(message, this.route, message.qos > 0)
+  }
+
   /** True if the limits are reached without the messages with QoS 0, which give way to jobs. */
   isFullOfJobs(): boolean {
     if (this.reserveBytes(1)) return false
@@ -251,13 +260,23 @@ export class SubQueue implements Subscriber, Waiter {
   read(isWanted: boolean): void {
     const { outgoing, outgoing: { queue } } = this
     outgoing.readBack()
+    if (isWanted) openLatest(outgoing)
     if (isWanted) outgoing.backlog?.readOn(queue.size, true, queue.bytes)
     else if (this.hasStored) spillAbsent(outgoing)
   }
 
-  /** Undefined: the sub-queue is empty, or its next message is on disk. */
+  /** Undefined: the sub-queue is empty, or its next message has to wait for the store. */
   get first(): QueuedDelivery | undefined {
-    return this.outgoing.queue.peek()
+    const first = this.outgoing.queue.peek()
+    return first !== undefined && latestOf(this.outgoing)?.holds(first) === true ? undefined : first
+  }
+
+  /** Drops the first message if the main sub-queue has a newer one that replaces it. Returns true if it did. */
+  dropReplaced(first: QueuedDelivery, main: SubQueue): boolean {
+    if (main === this || latestOf(main.outgoing)?.replaces(first) !== true) return false
+    this.removeFirst(false)
+    this.outgoing.drops.track(first.message, this.route, "replaced")
+    return true
   }
 
   /** Drops the first message if no member may get it any more. Returns true if it did. */

@@ -2,6 +2,7 @@
 // the memory full. They are read in pages when the client is there and its queue runs low. Plain state of one
 // Outgoing. The backlog returns each of its deliveries once, in the order of their sequences, and no other
 // delivery. Only the last few are in memory.
+import { firstWhere } from "../../../base/std/SortedMap.ts"
 import { lostByFailure } from "../../../metrics/generalAlerts.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import type { DurableDelivery } from "../../../store/DurableDelivery.ts"
@@ -14,7 +15,7 @@ import { isShared } from "../../router/Subscription.ts"
 import type { DurableState } from "../DurableState.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import type { InflightWindow } from "./InflightWindow.ts"
-import type { OutgoingQueue, QueuedDelivery } from "./OutgoingQueue.ts"
+import type { OutgoingQueue, QueuedDelivery, QueueIndex } from "./OutgoingQueue.ts"
 import type { QueuedMemory } from "./QueuedMemory.ts"
 
 export interface RecordedDelivery extends QueuedDelivery {
@@ -83,6 +84,8 @@ export class Backlog {
   exchangesUnread = true
   /** The deliveries of shared subscriptions lie in this range. Null: there are none. */
   shared: Range | null
+  /** The index of the queue, if it has one. */
+  latest: QueueIndex | null = null
   private unread: number
   /** The newest deliveries, which are in memory. */
   fresh: Array<RecordedDelivery> = []
@@ -178,7 +181,11 @@ export class Backlog {
   static fromMemory(messages: SessionMessages): Backlog | null {
     const { backlog, durable, inflight, keepsExchanges, kept, queue, services, session } = messages
     let passed = 0
-    const queued = queue.removeWhere(({ record }) => record !== null && ++passed > kept)
+    const queued = queue.removeWhere((delivery) => {
+      const leaves = delivery.record !== null && ++passed > kept
+      if (leaves) queue.latest?.spilled(delivery)
+      return leaves
+    })
     const firstQueued = queued[0]?.record?.sequence ?? (backlog === null ? Infinity : backlog.after + 1)
     // An exchange from another node may be newer than queued messages. It stays in memory, because exchanges have to be
     // read back first.
@@ -198,6 +205,7 @@ export class Backlog {
       next.youngest = backlog.youngest
     }
     next.last = next.youngest
+    next.latest = queue.latest
     next.restored = backlog === null
       ? { after: 0, before: 0 }
       : { ...backlog.restored, after: Math.max(backlog.after, backlog.restored.after) }
@@ -309,20 +317,25 @@ export class Backlog {
     this.short = !hasMore(rows, this.pageSize)
     // If the store has no more rows, the deliveries that are still counted were finished in the meantime.
     const ended = older.length < rows.length || (this.short && this.askedWhole)
-    const own = this.gaps.length === 0 ? older : this.outsideGaps(older)
+    const { latest } = this
+    const outside = this.gaps.length === 0 ? older : this.outsideGaps(older)
+    const own = latest === null ? outside : outside.filter(({ sequence }) => !latest.isReplaced(sequence))
+    if (latest !== null) { for (const { sequence } of own) latest.forget(sequence) }
     this.unread = ended ? 0 : Math.max(1, this.unread - own.length)
     const read = own.reduce((sum, row) => sum + this.bytesOf(row), 0)
     this.unreadBytes = ended ? 0 : Math.max(0, this.unreadBytes - read)
     return own
   }
 
-  private bytesOf(row: StoredDelivery): number {
+  bytesOf(row: StoredDelivery): number {
     return isIn(this.restored, row.sequence) ? deliveryBytes(row) : row.stored.packet.length
   }
 
   /** True if this row of the session is one of the unread deliveries. */
-  has({ sequence }: StoredDelivery): boolean {
-    return sequence > this.after && sequence <= this.last && !this.gaps.some((gap) => isIn(gap, sequence))
+  has({ sequence }: Pick<StoredDelivery, "sequence">): boolean {
+    if (sequence <= this.after || sequence > this.last || this.latest?.isReplaced(sequence) === true) return false
+    const gap = this.gaps[firstWhere(this.gaps, ({ before }) => before > sequence)]
+    return gap === undefined || !isIn(gap, sequence)
   }
 
   /** True if no unread delivery has changed after this batch. Only then may `remove` get the rows of a page. */
@@ -335,7 +348,33 @@ export class Backlog {
     this.unread = Math.max(0, this.unread - 1)
     this.unreadBytes = Math.max(0, this.unreadBytes - this.bytesOf(row))
     this.excess = Math.max(0, this.excess - 1)
+    this.latest?.forget(row.sequence)
     this.outdatePages()
+  }
+
+  /**
+   * Removes a replaced delivery, or returns false if it is not here. Unlike `remove` it outdates no page, because
+   * frequent replacements would let none arrive. The index filters the pages instead.
+   */
+  takeOut(sequence: number, bytes: number): boolean {
+    if (this.has({ sequence })) {
+      this.unread = Math.max(0, this.unread - 1)
+      this.unreadBytes = Math.max(0, this.unreadBytes - bytes)
+      return true
+    }
+    const at = this.fresh.findIndex(({ record }) => record.sequence === sequence)
+    for (const { message } of at < 0 ? [] : this.fresh.splice(at, 1)) {
+      this.freshBytes -= storedSize(message)
+      this.memory.release(message)
+    }
+    return at >= 0
+  }
+
+  /** Returns a committed batch. No page that was read before that batch is used any more. */
+  expireOldPages(): number {
+    const batch = this.reading || this.arrived !== null ? this.askedAt : this.journal.committed
+    this.notBefore = Math.max(this.notBefore, batch)
+    return batch
   }
 
   /** An unread delivery has changed in the current batch. */

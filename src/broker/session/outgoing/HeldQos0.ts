@@ -14,6 +14,8 @@ export class HeldQos0<Delivery> {
   /** The groups before `head` are empty, and no other one is. */
   private groups: Array<Group<Delivery>> = []
   private head = 0
+  /** Tombstones: these messages are removed, but still stand in their groups. The first message is never one of them. */
+  private removed: Set<Delivery> | null = null
 
   /** Infinity if no message waits. */
   get firstGate(): number {
@@ -39,11 +41,23 @@ export class HeldQos0<Delivery> {
   }
 
   takeFirst(): Delivery | undefined {
+    const first = this.shift()
+    if (first !== undefined) this.size--
+    while (this.first !== undefined && this.removed?.delete(this.first) === true) this.shift()
+    return first
+  }
+
+  remove(delivery: Delivery): void {
+    if (delivery === this.first) return void this.takeFirst()
+    this.removed ??= new Set()
+    if (this.removed.add(delivery).size > --this.size) this.rearrange((_, gate) => gate)
+  }
+
+  private shift(): Delivery | undefined {
     const group = this.groups[this.head]
     if (group === undefined) return undefined
     const delivery = group.deliveries[group.head]
     group.deliveries[group.head++] = undefined
-    this.size--
     if (group.head === group.deliveries.length) this.head++
     else if (group.head * 2 > group.deliveries.length) {
       group.deliveries.splice(0, group.head)
@@ -53,18 +67,21 @@ export class HeldQos0<Delivery> {
   }
 
   takeLast(): Delivery | undefined {
-    const group = this.groups.at(-1)
-    if (group === undefined || this.size === 0) return undefined
-    const delivery = group.deliveries.pop()
-    this.size--
-    if (group.head === group.deliveries.length) this.groups.pop()
-    return delivery
+    for (;;) {
+      const group = this.groups.at(-1)
+      if (group === undefined || this.size === 0) return undefined
+      const delivery = group.deliveries.pop()
+      if (group.head === group.deliveries.length) this.groups.pop()
+      if (delivery !== undefined && this.removed?.delete(delivery) === true) continue
+      this.size--
+      return delivery
+    }
   }
 
   /** Each message with its gate, in the order in which they leave. */
   *entries(): Iterable<readonly [Delivery, number]> {
     for (const { deliveries, gate } of this.groups) {
-      for (const delivery of deliveries) if (delivery !== undefined) yield [delivery, gate]
+      for (const one of deliveries) if (one !== undefined && this.removed?.has(one) !== true) yield [one, gate]
     }
   }
 
@@ -72,6 +89,7 @@ export class HeldQos0<Delivery> {
   rearrange(gateOf: (delivery: Delivery, gate: number) => number | undefined): void {
     const before = [...this.entries()]
     this.groups = []
+    this.removed = null
     this.head = this.size = 0
     for (const [delivery, former] of before) {
       const gate = gateOf(delivery, former)

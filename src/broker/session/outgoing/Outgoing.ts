@@ -33,6 +33,7 @@ import { DropLog } from "./DropLog.ts"
 import { dropAbove, evictStored, maySpill, spillAbsent, spillBurst, usageOf } from "./eviction.ts"
 import { Exchanges } from "./Exchanges.ts"
 import type { InflightWindow } from "./InflightWindow.ts"
+import { latestOf, type LatestOnly, openLatest, type QueueOwner } from "./LatestOnly.ts"
 import { costOf, littleBytes, type MemoryHolder, type MemoryUsage, partOf, sizeOf } from "./MemoryHolder.ts"
 import { OutgoingQueue, positionOf, type QueuedDelivery } from "./OutgoingQueue.ts"
 import { PacketWriter, wouldCutOff } from "./PacketWriter.ts"
@@ -59,7 +60,7 @@ const allIdentifiers = [1, 65_535] as const
 
 const isRecorded = (delivery: QueuedDelivery): delivery is RecordedDelivery => delivery.record !== null
 
-interface Recipient extends QueueClient, ReadingSession, Subscriber, Waiter {
+interface Recipient extends QueueClient, QueueOwner, ReadingSession, Subscriber, Waiter {
   readonly owner: Owner
   /** True for a sub-queue in the queue of a shared group. It has no client, so it continues no exchange. */
   readonly isSubQueue?: true
@@ -240,6 +241,11 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
         return this.writer.writeQos0(connection, message, route, route.retainAsPublished && message.retain)
       }
     }
+    const latest = openLatest(this, message)
+    if (latest?.hasPlaceFor(message, route, record !== null) === true && record?.recorded.withdrawn !== true) {
+      this.takePlace({ message, route, record, position: positionFor(this, qos, record) }, latest)
+      return followsTopic ? orderOf(this).holdQos0() : undefined
+    }
     if (isNew && this.services.ledger.hasQuota.queued_bytes && this.refusesByQuota(message, route, record)) return
     if (isNew && record !== null && this.isDropping && this.services.budget.isOverdrawn) {
       // Messages come faster than the eviction drops them.
@@ -260,6 +266,24 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     queue.liftLimits()
     this.offer(delivery)
     queue.followSettings(this)
+  }
+
+  /** The message replaces another one, so no limit applies. */
+  private takePlace(delivery: QueuedDelivery, latest: LatestOnly): void {
+    const { backlog, queue } = this
+    this.detachBytes(delivery.message)
+    const joinsBacklog = backlog !== null && isRecorded(delivery)
+    if (joinsBacklog) backlog.add(delivery)
+    else queue.append(delivery)
+    // The backlog may have given it another record.
+    latest.add(joinsBacklog ? backlog.fresh.at(-1) ?? delivery : delivery, true)
+    queue.order?.joined(delivery)
+    this.watchMemory()
+  }
+
+  private detachBytes(message: Message): void {
+    if (this.memory.isMuchUsed) message.compact()
+    else message.detach()
   }
 
   /** True if no message waits for its first packet on this connection. */
@@ -357,8 +381,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     const verdict = admit(queue, backlog, delivery, kindCapacity)
     if (verdict === "refuseAtOnce") return this.refuse(delivery, queue.closedBy ?? "queue.capacity")
     if (verdict === "dropOldestOfKind") this.dropOldestOfKind(delivery)
-    if (this.memory.isMuchUsed) delivery.message.compact()
-    else delivery.message.detach()
+    this.detachBytes(delivery.message)
     if (backlog !== null && isRecorded(delivery)) this.addToBacklog(backlog, delivery, verdict)
     else this.enqueue(delivery, verdict)
     queue.order?.joined(delivery)
@@ -377,6 +400,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     const dropped = this.queue.push(delivery, verdict)
     if (dropped !== undefined) this.drop(dropped, "queue.capacity")
     if (this.queue.bytes > this.queue.maxBytes) this.shorten(this.queue.maxBytes, 1, "queue.max_bytes")
+    latestOf(this)?.add(delivery, true)
     this.watchMemory()
   }
 
@@ -398,6 +422,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
       }
     }
     backlog.add(delivery)
+    latestOf(this)?.add(backlog.fresh.at(-1) ?? delivery, true)
     if (byBytes === "dropOldest") this.dropOldestBytes(backlog)
     this.watchMemory()
     if (backlog.excess > 0 || backlog.isTooLarge) this.readBack()
@@ -517,10 +542,12 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     }
     if (!connection.outlet.congested) this.drops.drained()
     if (!exchanges.sendWaiting(this.acl)) return false
+    const latest = openLatest(this)
     while (queue.size > 0) {
       if (connection.outlet.congested) return false
       const next = queue.qos0Size === 0 ? queue.peek() : nextInOrder(this)
       if (next === undefined) break
+      if (latest?.holds(next) === true) return false
       if (this.acl !== null && this.withholds(this.acl, next)) continue
       const { message, record, route } = next
       const first = this.retained?.before(message, route)
@@ -537,6 +564,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
       this.send(message, route, route.retainAsPublished && message.retain, record)
     }
     if (queue.order !== null && this.isLineEmpty) queue.order = null
+    if (queue.latest !== null && this.isLineEmpty) queue.latest.close()
     this.readOn()
     if (this.backlog === null && this.acl?.isNeeded === false && this.withheldCount === 0) this.authorize(null)
     if (this.retained === null && this.streams === null) return false
@@ -684,6 +712,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     const { acl, backlog, durable, inflight, queue, services, session, withheld } = this
     if (acl === null || withheld === null) return
     acl.withheld = null
+    queue.latest?.close()
     const all = withheld.inMemory.removeWhere(() => true).concat(queue.toArray())
     queue.removeWhere(() => true)
     for (const delivery of all.sort((one, other) => positionOf(one) - positionOf(other))) queue.append(delivery)
@@ -709,6 +738,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     if (this.request !== null) this.reclaimMemory(this.request)
     if (this.queue.size > baseCapacity) spillBurst(this)
     if (this.connection === null && this.session.isSubQueue !== true) spillAbsent(this)
+    latestOf(this)?.scanOn()
     const { backlog } = this
     if (backlog === null) return
     const page = backlog.take()
@@ -765,6 +795,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
   private requeue(delivery: QueuedDelivery): void {
     const { queue } = this
     queue.append(delivery)
+    latestOf(this)?.add(delivery, false)
     // Messages with QoS 0 have passed the backlog, and give its places back.
     const isOverfull = queue.size > queue.capacity && this.services.settings.queue.capacity > 0
     const dropped = isOverfull ? queue.takeOldestQos0() : undefined
@@ -941,6 +972,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     this.memory.backpressure.remove(this)
     if (this.isListed) this.memory.charge(-this.overhead)
     this.isListed = false
+    this.queue.latest?.close()
     this.queue.removeWhere(() => true)
     this.queue.order = null
     for (const entry of this.inflight.inOrder()) this.inflight.close(entry)

@@ -1,6 +1,7 @@
 // The messages that a session cannot send yet, in a bounded queue, and the limits that apply to the next one. admit.ts
 // says which message is dropped when the queue is full. Owned by one session. Invariant: `push` never makes it grow
 // beyond `capacity` messages. It returns every message that it drops, and the caller counts it.
+import { invariant } from "../../../base/std/invariant.ts"
 import { baseCapacity, storedCapacity } from "../../../config/sections/queue.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import type { DurableDelivery } from "../../../store/DurableDelivery.ts"
@@ -19,7 +20,11 @@ export interface QueuedDelivery {
   readonly record: DurableDelivery | null
   /** See `positionOf`. */
   readonly position?: number
+  /** Its last known place in a queue with an index, or `inHeld`. Only that queue uses this field. */
+  slot?: number | undefined
 }
+
+const inHeld = -1
 
 /**
  * The messages with QoS 1 and 2 of a queue have ascending positions, in memory and on disk. A message with QoS 0 has the
@@ -36,6 +41,18 @@ export interface QueueOrder {
   /** All messages with QoS 0 leave the line, and wait only for their topics. */
   holdQos0(): void
   joined(delivery: QueuedDelivery): void
+}
+
+/** Knows the waiting messages that a newer one may replace, in a queue and on disk. LatestOnly.ts implements it. */
+export interface QueueIndex {
+  /** The message is about to go from the queue to the backlog. */
+  spilled(delivery: QueuedDelivery): void
+  left(delivery: QueuedDelivery): void
+  /** The message has left the backlog. */
+  forget(sequence: number): void
+  /** True if a page of the store may still have this delivery, although it was replaced. */
+  isReplaced(sequence: number): boolean
+  close(): void
 }
 
 /** Shared by queues that were never used. Nothing is ever written to it. */
@@ -81,6 +98,8 @@ export class OutgoingQueue implements QueueState {
   held: HeldQos0<QueuedDelivery> | null = null
   /** Outgoing keeps its TopicOrder here, because it has no room for another field. */
   order: QueueOrder | null = null
+  /** Null unless messages wait while `queue.latest_only` is set. */
+  latest: QueueIndex | null = null
   private readonly memory: QueuedMemory
   private items: Array<QueuedDelivery | undefined> = noItems
   private head = 0
@@ -182,6 +201,7 @@ export class OutgoingQueue implements QueueState {
     const { message } = delivery
     if (this.items === noItems) this.items = [delivery]
     else this.items.push(delivery)
+    if (this.latest !== null) delivery.slot = this.items.length - 1
     this.live++
     this.bytes += sizeOf(message)
     this.memory.hold(message)
@@ -256,6 +276,10 @@ export class OutgoingQueue implements QueueState {
   }
 
   private left(delivery: QueuedDelivery): void {
+    if (this.latest !== null) {
+      delivery.slot = undefined
+      this.latest.left(delivery)
+    }
     this.live--
     this.bytes -= sizeOf(delivery.message)
     this.memory.release(delivery.message)
@@ -312,6 +336,36 @@ export class OutgoingQueue implements QueueState {
     return delivery
   }
 
+  // --- single messages of a queue with an index --------------------------------------------------------------------
+
+  useIndex(index: QueueIndex): void {
+    this.latest = index
+    this.numberSlots()
+    for (const [delivery] of this.held?.entries() ?? []) delivery.slot = inHeld
+  }
+
+  has(delivery: QueuedDelivery): boolean {
+    return delivery.slot !== undefined
+  }
+
+  /** Takes amortized constant time, because slots change only in a pass over the whole queue. */
+  remove(delivery: QueuedDelivery): void {
+    if (delivery.slot === inHeld) {
+      this.held?.remove(delivery)
+      return void this.leftHeld(delivery)
+    }
+    if (this.items[delivery.slot ?? 0] !== delivery) this.numberSlots()
+    const { slot = 0 } = delivery
+    invariant(this.items[slot] === delivery, "the index has only messages that wait")
+    this.items[slot] = undefined
+    this.left(delivery)
+    this.compact()
+  }
+
+  private numberSlots(): void {
+    for (const [slot, delivery] of this.items.entries()) if (delivery !== undefined) delivery.slot = slot
+  }
+
   // --- messages with QoS 0 that wait for their topic ---------------------------------------------------------------
 
   /** True if a message with QoS 0 waits in line with the others. */
@@ -325,6 +379,7 @@ export class OutgoingQueue implements QueueState {
     const delivery = this.items[at]
     if (delivery === undefined) return
     this.items[at] = undefined
+    if (this.latest !== null) delivery.slot = inHeld
     this.held ??= new HeldQos0()
     this.held.add(delivery, gateOf(delivery))
     this.compact()

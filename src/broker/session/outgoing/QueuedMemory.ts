@@ -39,6 +39,8 @@ export class QueuedMemory {
   limit: number
   readonly backpressure: Backpressure = new Backpressure(this)
   readonly unfinished: UnfinishedPackets = new UnfinishedPackets(this)
+  /** The memory of the indexes of LatestOnly.ts, which limits it. It is no part of `used`. */
+  indexBytes = 0
   private bytes = 0
   /** The lowest value of `bytes` that `watch` has seen since the sessions last spilled to disk. */
   private lowest = 0
