@@ -140,7 +140,10 @@ describe("a session", () => {
     const { reads } = node.services
     const request = reads.request.bind(reads)
     let pages = 0
-    reads.request = (wanted) => void pages++ ?? request(wanted)
+    reads.request = (wanted) => {
+      pages++
+      request(wanted)
+    }
     expect(node.session.outgoing.onDisk.messages).toBeGreaterThan(9_000)
     await node.publish(...round(10_000, 2).toReversed())
     expect([node.waiting, pages]).toEqual([10_000, 0])
@@ -154,7 +157,10 @@ describe("a session", () => {
     let passes = 0
     for (const name of ["numberSlots", "removeWhere", "toArray"]) {
       const method = queue[name].bind(queue)
-      queue[name] = (...all) => void passes++ ?? method(...all)
+      queue[name] = (...all) => {
+        passes++
+        return method(...all)
+      }
     }
     await node.publish(...round(3_000, 2).toReversed(), ...round(3_000, 3))
     expect([queue.size, passes < 5, queue.items.length <= 6_001]).toEqual([3_000, true, true])

@@ -45,6 +45,13 @@ const deleteLeaked = (node: Parts<"leaks" | "log" | "scheduler">, letters: DeadL
   letters.remove(leaked)
 }
 
+const watchSentValues = Effect.fnUntraced(function* ({ node, sent }: DeadLetters) {
+  const setObserver = yield* observerPlace
+  const follow = ({ queue }: Settings) => setObserver(queue.latestOnly.length > 0 ? sent : null)
+  follow(node.currentSettings)
+  yield* addHooks({ apply: (settings) => Effect.sync(() => follow(settings)) })
+})
+
 export const layer = Layer.effectContext(Effect.gen(function* () {
   const node = yield* parts(
     "budget",
@@ -61,9 +68,7 @@ export const layer = Layer.effectContext(Effect.gen(function* () {
   const { leaks, log, scheduler, sessions } = node
   const letters = new DeadLetters(node)
   yield* decide("deadLetters", letters)
-  const setObserver = yield* observerPlace
-  const watchSentValues = ({ queue }: Settings) => setObserver(queue.latestOnly.length > 0 ? letters.sent : null)
-  watchSentValues(node.currentSettings)
+  yield* watchSentValues(letters)
 
   const [shortening, reviewing] = [yield* FiberHandle.makeRuntime<never>(), yield* FiberHandle.makeRuntime<never>()]
   const shorten = Effect.catch(
@@ -84,11 +89,7 @@ export const layer = Layer.effectContext(Effect.gen(function* () {
   }
 
   yield* addHooks({
-    apply: (settings, change) =>
-      Effect.sync(() => {
-        watchSentValues(settings)
-        if (change) keepLimits()
-      }),
+    apply: (_, change) => Effect.sync(() => change && keepLimits()),
     afterChecks: () => {
       keepLimits()
       if (scheduler.now < reviewAt || !letters.isKeeping) return

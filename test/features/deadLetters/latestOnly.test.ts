@@ -1,5 +1,6 @@
 // A resent dead letter never follows a newer message on a topic of `queue.latest_only`.
 import { expect, it } from "vitest"
+import { adminCall } from "../../support/adminCall.ts"
 import { jumpClock } from "../../support/jumpClock.ts"
 import { list, missByCleanStart, payloadsOf, publishAll, receiver, resend, start, take } from "./support.ts"
 
@@ -37,6 +38,16 @@ it("a letter waits until the queue has read its backlog", async () => {
   outgoing.leaveOnDisk(durable, 0)
   expect(await resend(node, id)).toEqual({ resent: 0, is_busy: true })
   await expect.poll(() => resend(node, id), { timeout: 240_000 }).toEqual({ resent: 0, replaced: 1 })
+})
+
+it("the values that were sent count from the moment at which the setting is stored", async () => {
+  const node = await start()
+  const { id } = await missByCleanStart(node, ["old"])
+  jumpClock(node.broker, 1_000)
+  await adminCall(node, "PATCH", "/api/v1/config", { set: { "queue.latest_only": ["t/#"] } })
+  const client = await receiver(node, { filter: null })
+  await publishAll(node, ["new"])
+  expect([await take(client, 1), await resend(node, id)]).toEqual([["new"], { resent: 0, replaced: 1 }])
 })
 
 it.each([["a session", "t/#"], ["a group", "$share/g/t/#"]])(

@@ -101,6 +101,11 @@ export class BridgeSession extends Session {
     this.taken = 0
   }
 
+  /** The replaced message may have come after the mark. */
+  onReplaced(): void {
+    if (this.taken > 0) this.taken--
+  }
+
   get hasPassedMark(): boolean {
     return this.pending + this.inbox.messageCount <= this.taken
   }

@@ -25,6 +25,7 @@ export interface QueueOwner {
   readonly isSubQueue?: true
   readonly isFinished?: boolean
   readonly lazyMove?: { readonly isLeaving: boolean; readonly isOutdated: boolean } | null
+  onReplaced?(): void
 }
 
 /** The parts of an Outgoing in which messages wait. */
@@ -250,6 +251,8 @@ export class LatestOnly implements QueueIndex {
       drops.track(delivery.message, delivery.route, "replaced")
     } else if (record !== null && backlog?.takeOut(record.sequence, earlier.bytes) === true) {
       this.bury(record.sequence, backlog)
+      // A scan shortens the queue, so fewer of its messages have to be dropped.
+      if (this.scan !== null && backlog.excess > 0) backlog.excess--
       if (earlier.receiptId !== undefined) drops.track(standInFor(earlier), record, "replaced")
       // The backlog may have nothing left to read.
       line.wake()
@@ -261,6 +264,7 @@ export class LatestOnly implements QueueIndex {
   private noteReplacement({ record }: Entry): void {
     if (record !== null) record.recorded.hasReplaced = true
     this.line.services.counters.deliveries_replaced_total++
+    this.line.session.onReplaced?.()
   }
 
   private bury(sequence: number, backlog: Backlog): void {
