@@ -47,6 +47,7 @@ describe("each setting that can be stored and takes a free text", () => {
     alerts: "dashboard_url broker_name time_zone",
     streams: "filters",
     receipts: "verified_topics trusted_bridges",
+    queue: "latest_only",
     router: "copy_per_subscription",
     bridges: "client_id username password server_name alpn user local_status_topic remote_status_topic",
     "bridges.topics": "filter local_prefix remote_prefix",
