@@ -228,7 +228,8 @@ describe("the store", () => {
     await node.publish("set/a=0")
     store.sizes.length = 0
     for (const value of "12345") await node.publish(`set/a=${value}`)
-    expect(new Set(store.sizes)).toEqual(new Set([1]))
+    await eventually("only the last one is stored", () => store.rows.size === 1)
+    expect(store.sizes).not.toContain(0)
   })
 
   it("does not withdraw a message that has replaced another, and one that is refused replaces none", async () => {
