@@ -3,8 +3,10 @@
 import { Context, Effect, FiberHandle, Layer } from "effect"
 import { sumOf } from "../../base/std/collections.ts"
 import { shownClient, shownId } from "../../config/sessionIds.ts"
+import type { Settings } from "../../config/Settings.ts"
 import { decide } from "../../manage/feature/Deciders.ts"
 import { addHooks } from "../../manage/feature/Extension.ts"
+import { observerPlace } from "../../manage/feature/observe.ts"
 import { parts } from "../../manage/feature/parts.ts"
 import type { Target } from "../../manage/removal/Target.ts"
 import { type Parts, selectInSlices } from "../../manage/server/NodeParts.ts"
@@ -43,6 +45,13 @@ const deleteLeaked = (node: Parts<"leaks" | "log" | "scheduler">, letters: DeadL
   letters.remove(leaked)
 }
 
+const watchSentValues = Effect.fnUntraced(function* ({ node, sent }: DeadLetters) {
+  const setObserver = yield* observerPlace
+  const follow = ({ queue }: Settings) => setObserver(queue.latestOnly.length > 0 ? sent : null)
+  follow(node.currentSettings)
+  yield* addHooks({ apply: (settings) => Effect.sync(() => follow(settings)) })
+})
+
 export const layer = Layer.effectContext(Effect.gen(function* () {
   const node = yield* parts(
     "budget",
@@ -59,6 +68,7 @@ export const layer = Layer.effectContext(Effect.gen(function* () {
   const { leaks, log, scheduler, sessions } = node
   const letters = new DeadLetters(node)
   yield* decide("deadLetters", letters)
+  yield* watchSentValues(letters)
 
   const [shortening, reviewing] = [yield* FiberHandle.makeRuntime<never>(), yield* FiberHandle.makeRuntime<never>()]
   const shorten = Effect.catch(
