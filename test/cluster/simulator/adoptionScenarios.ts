@@ -141,6 +141,24 @@ export const adoptionScenarios: Record<string, (stage: Stage) => Promise<void>> 
     await expectResumed(stage, client, a, [...payloads, ...await send(stage, c, client, "new")])
   },
 
+  "a successor that is cut off while it waits for the adoption serves no client": async (stage) => {
+    const { a, b, c, network, world } = stage
+    const { client, payloads } = await loseC(stage)
+    const [directory, old] = [c.salvageDisks(), c.disk]
+    old.slowness = 300
+    b.adopt(directory)
+    c.replaceDisk()
+    await world.advance(1_500)
+    c.start()
+    await world.advance(1_500)
+    const heal = network.cut([["a", "c"], ["c", "a"], ["b", "c"], ["c", "b"]])
+    await world.advance(40_000)
+    assert.equal(c.broker, undefined)
+    heal()
+    await world.advance(40_000)
+    await expectResumed(stage, client, c, payloads)
+  },
+
   "an adoption ends although its store has messages for another absent member": async (stage) => {
     const { a, b, c, world } = stage
     const client = await sleeper(stage, b)

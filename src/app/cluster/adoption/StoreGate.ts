@@ -20,8 +20,11 @@ import { ReturningStores } from "./ReturningStores.ts"
 /** A member that agrees promises to link to no process of the dead member until the record has had time to arrive. */
 export const proposeAdoption = requestKind<Proposal, Consent>("propose adoption")
 const promiseMillis = 15_000
-/** A node waits for an adoption until the members that have refused it are silent for this long, in ms. */
-const silenceMillis = 10_000
+/**
+ * A node waits for an adoption until the members that have refused it are silent for this long, in ms. It outlasts a
+ * restart or a short partition, in which the node would begin empty sessions that replace the adopted ones.
+ */
+const silenceMillis = 300_000
 
 /** Why this process has to end. The next start must exceed `epoch`, and must set the store aside if `store` is set. */
 export interface Expulsion {
