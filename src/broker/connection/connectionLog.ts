@@ -34,6 +34,7 @@ const blameOf = ({ services: { journal } }: Logged, { blame, cause, reasonCode }
       return journal.admission.takesReserveWrites ? "client" : "broker"
     case ReasonCode.Banned:
     case ReasonCode.ServerMoved:
+    case ReasonCode.SessionTakenOver:
     case ReasonCode.UseAnotherServer:
       return "nobody"
     default:
