@@ -226,6 +226,9 @@ const checkMaintenance = ({ clients, history, plan: { faults, final }, site, wor
         (kind !== abandonedSessions && kind.name !== "session_expiring") ||
         !clients.some(({ terms }) => terms.expirySeconds)
       )
+      .filter(({ alert: { kind, subject } }) =>
+        kind.name !== "session_lost" || !clients.some(({ id, terms }) => id === subject && terms.expirySeconds)
+      )
       .filter(({ alert }) => `${alert.kind.name} ${alert.subject}` !== "session_lost $share/clerks/mail")
       .filter(({ alert, from, until }) => Math.min(until, world.now) - from >= (alert.kind.delayMillis ?? 0))
       .map(({ alert: { detail, kind }, node }) => ({

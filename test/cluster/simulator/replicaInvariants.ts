@@ -22,12 +22,14 @@ export const watchCommits = ({ clusteredNode }, machineOf: (name: string) => Mac
   const { options: { replication } = {}, statuses } = clusteredNode?.storeReplicas ?? {}
   if (replication === undefined) return
   const [{ self }, commit] = [clusteredNode.membership, replication.commit.bind(replication)]
-  replication.commit = (changes, now) =>
-    Effect.map(commit(changes, now), () => {
-      const { holder, isComplete } = statuses.get(self)
-      const has = (replica: StoreContent) => numbersOf(replica).position.commit >= replication.position.commit
-      if (isComplete && !replicasOf(self, machineOf(holder)).some(has)) fail(`${holder} lacks a commit of ${self}`)
-    })
+  replication.commit = Effect.fnUntraced(function* (changes, now) {
+    // The changes are in the next commit. One without changes may follow it, which stores the backlog.
+    const before = replication.position.commit
+    yield* commit(changes, now)
+    const { holder, isComplete } = statuses.get(self)
+    const has = (replica: StoreContent) => numbersOf(replica).position.commit > before
+    if (isComplete && !replicasOf(self, machineOf(holder)).some(has)) fail(`${holder} lacks a commit of ${self}`)
+  })
 }
 
 const rowsOf = ({ engine: { messages, records, retained, sessions } }: StoreContent) => ({
