@@ -135,7 +135,8 @@ export class Receiver {
     const held = this.holdings.find(([one]) => one === holder)?.[1] ?? 0
     this.isInFlight = change === "in_flight" || (isHere && this.isInFlight && this.kind !== "group")
     if (isHere && change === "in_flight") return
-    if (held === 0 && this.kind !== "rule") this.loss = undefined
+    // An expired copy still moves with its session, and expires again without a report.
+    if (held === 0 && this.kind !== "rule" && this.loss !== "expired") this.loss = undefined
     this.release(holder, Infinity)
     this.holdings = [...this.holdings, [holder, isHere && this.kind !== "group" ? held + 1 : 1]]
   }

@@ -20,3 +20,12 @@ it("a node that has not reported stays unknown until that outcome is committed, 
   expect(after(1)).toMatchObject({ is_final: false, counts: { queued: 0, unknown: 1 }, reasons: { node_absent: 1 } })
   expect(after(2)).toMatchObject({ is_final: true, status: "unconfirmed", reasons: { unreported: 1 } })
 })
+
+it("a late report of a moving copy does not take back that the message has expired", () => {
+  const gate = new Receiver("gate")
+  gate.apply("b", "queued")
+  gate.apply("b", "expired")
+  gate.apply("a", "queued")
+  gate.apply("a", "moved")
+  expect(gate.state).toBe("expired")
+})
