@@ -43,8 +43,11 @@ export class ReturningStores {
   private readonly needs: Needs
   /** The first and the last handshake of each process that waits. */
   private readonly waits = new Map<string, { readonly epoch: number; readonly since: number; lastAt: number }>()
-  /** The holder whose replica a waiting process lacks. Its report ends with its link, but the finding does not. */
-  private readonly lacking = new Map<string, { readonly epoch: number; readonly holder: string }>()
+  /**
+   * The holder whose replica a waiting store lacks. Its report ends with its link, but the finding does not. It also
+   * outlasts the process, because a worker restarts with its siblings.
+   */
+  private readonly lacking = new Map<string, Pick<Claim, "chosen" | "store"> & { readonly holder: string }>()
 
   constructor(node: RestoredNode, needs: Needs) {
     this.node = node
@@ -57,12 +60,13 @@ export class ReturningStores {
     const isIn = membership.table.get(name)?.epoch === epoch && membership.present.includes(name)
     if (isIn || links.links.get(name)?.phase === "up" || version.heldBackBy.length > 0) return false
     if (this.lacksReplica(name, claim)) {
-      this.lacking.set(name, { epoch, holder: replicaOf(this.node, name)?.holder ?? "" })
+      this.lacking.set(name, { store: claim.store, chosen: claim.chosen, holder: replicaOf(this.node, name)?.holder ?? "" })
       this.onDue.emit(name)
       return this.isPatient(name, epoch)
     }
     const lacked = this.lacking.get(name)
-    if (lacked?.epoch === epoch && this.isUnheard(lacked.holder)) return this.isPatient(name, epoch)
+    const isLacking = lacked?.store === claim.store && lacked.chosen === claim.chosen
+    if (isLacking && this.isUnheard(lacked.holder)) return this.isPatient(name, epoch)
     // The holder still has the link of the former process, so the replica may have more commits than it has reported.
     if (claim.isUnused && replicaOf(this.node, name)?.isExact === false) return this.isPatient(name, epoch)
     const known = routes.parts.replaced.sinceOf(name)
