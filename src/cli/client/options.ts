@@ -151,7 +151,7 @@ export const requestOptions = {
   responseTopic: {
     names: ["-e", "--response-topic"],
     value: "TOPIC",
-    help: "Topic of the reply. MQTT 3 needs it (a new one below TOPIC/reply/)"
+    help: "Topic or filter of the reply. MQTT 3 needs it (a new one below TOPIC/reply/)"
   },
   match: {
     names: ["--match-field"],

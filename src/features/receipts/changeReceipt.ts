@@ -3,6 +3,7 @@
 // Neither keeps a state. What a crash or an absent node leaves undone shows in the receipt, and the next request does it.
 import { Effect } from "effect"
 import { inSlices, stepsPerSlice } from "../../base/otp/inSlices.ts"
+import { isLatestOnly } from "../../broker/session/outgoing/LatestOnly.ts"
 import type { Outgoing } from "../../broker/session/outgoing/Outgoing.ts"
 import { deleteWaiting, isDeletable, type WaitingMessage } from "../../broker/session/outgoing/waitingMessages.ts"
 import { formatSize } from "../../base/std/Quantity.ts"
@@ -124,6 +125,10 @@ export const resend = async (here: NodeReceipts, asked: Question): Result => {
     const command = await receipts.archive.command(receipt)
     if (command === undefined) {
       return `the receipt does not have the message, as for one above ${formatSize(maxCommandBytes)}. Publish it again.`
+    }
+    const { topic } = messageOf(contentOfCommand(command, 0), node.topics)
+    if (isLatestOnly(node.currentSettings.queue.latestOnly, topic)) {
+      return "on a topic of queue.latest_only, it could replace a newer message. Publish the current value instead."
     }
     if (!receipts.hasRoom(receipt.owner, lost.length * receiverBytes, "a resend")) {
       return "the limit receipts.max_bytes is reached"

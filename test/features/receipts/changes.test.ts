@@ -123,6 +123,29 @@ describe("a cancellation", () => {
   })
 })
 
+it("a replaced message is no loss, also on disk, and no resend can take its place", async () => {
+  const node = await startDurable(`queue.latest_only = ["t"]`)
+  await sleeper(node)
+  const valve = await node.connect(5, { clientId: "valve" })
+  await valve.subscribe("t", 1)
+  const first = await send(node, { payload: "3" })
+  await valve.receive("publish")
+  valve.drop()
+  await untilRows(node, first, "gate queued", "valve lost session_ended")
+  const second = await send(node, { payload: "4" })
+  await node.crash()
+  await send(node, { payload: "5" })
+  expect(await read(node, second, "wait=50")).toMatchObject({
+    status: 203,
+    body: { status: "replaced", is_final: true }
+  })
+  expect(await rowsNow(node, first)).toEqual(["gate replaced", "valve lost session_ended"])
+  expect((await change(node, first, "resend")).body.message).toContain("queue.latest_only")
+  const gate = await node.connect(5, durable("gate"))
+  await gate.receive("publish", { payload: "5" })
+  await gate.expectNothing()
+})
+
 describe("a resend", () => {
   it("brings the same bytes only to those that have lost them, with a new expiry, also after a crash", async () => {
     const node = await startDurable()

@@ -100,9 +100,11 @@ it("a command is acknowledged, waits for a sleeping device, or expires", canRunG
   const guide = new Guide("docs/guides/send-a-command.md")
   assert.match(await guide.run("Send it over HTTP"), /^gate-3 +acknowledged after \d+ ms$/m)
   assert.match(await guide.run("Follow a command to a sleeping device"), /"status":"acknowledged".*\n200$/m)
+  await guide.shell(`mkdir node_modules && ln -s "$REPOSITORY/node_modules/mqtt" node_modules/`)
   const output = await guide.run()
   assert.match(output, /^valve-7 +queued: offline since/m)
   assert.match(output, /^exit code 3$/m)
+  assert.include(output, `"changed": 40`)
   assert.notInclude(await guide.shell("emqttd sub -i valve-7 -c -q 1 -t valve-7/command -W 1 || true"), "flush")
 })
 
