@@ -98,6 +98,11 @@ export class StoredClock {
     return Math.min(this.stoppedAt + maxSilenceMillis, this.clock.now())
   }
 
+  /** When its clients lost their connections, as far as is known. An adoption usually follows a crash at once. */
+  get crashedAt(): number {
+    return this.start.isAdopted ? this.livedUntil : this.stoppedAt
+  }
+
   /** Starts a commit if there was none for this long, so that the next start knows when the broker last ran. */
   forceCommitAfter(millis: number): void {
     if (this.clock.now() - this.committedAt >= millis) this.journal.commits.force()

@@ -155,7 +155,7 @@ const stateOf = (recovery: Recovery): Pick<NodeState, (typeof order)[number]> =>
 const restoreSessions = Effect.fnUntraced(function* (recovery: Recovery, engine: Engine) {
   const { expired, found, subQueues, progress, read, services, sessions, store } = recovery
   const now = services.scheduler.refresh()
-  const { livedUntil, stoppedAt } = store.clock
+  const { crashedAt, livedUntil, stoppedAt } = store.clock
   for (let after = 0;;) {
     const page = yield* readable(`sessions after number ${after}`, engine.readSessions(after, sessionsPerPage))
     for (const stored of page) {
@@ -173,6 +173,7 @@ const restoreSessions = Effect.fnUntraced(function* (recovery: Recovery, engine:
       read.sessions++
       const subscriptions = stored.subscriptions.flatMap(storedSubscription)
       const session = sessions.restore(stored, subscriptions, stored.row.connected ? livedUntil : stoppedAt)
+      if (stored.row.connected) session.leftAt = crashedAt
       if (stored.row.expiryMillis > 0 && session.details.expiresAt <= now) {
         expired.sessions++
         expired.queued_messages += stored.pending

@@ -120,11 +120,11 @@ export class QueueEviction implements SpaceUser {
   private *candidates(): Iterable<Candidate> {
     const { now } = this.services.scheduler
     for (const session of this.sessions.ofClients()) {
-      const { clientId, connected, durable, isLeaving, leftAt, pending, services: { settings } } = session
+      const { awaitedSince, clientId, connected, durable, isLeaving, pending, services: { settings } } = session
       if (durable === null || pending === 0 || isLeaving || settings.queue.capacity > 0 || holdsJobs(session)) continue
       const load = session.storedLoad
       if (load.storedMessages <= 0) continue
-      const absentMillis = connected ? undefined : now - leftAt
+      const absentMillis = connected ? undefined : now - awaitedSince
       const tenant = tenantOfOwner(session.owner)
       const evict = (count: number) => evictFrom(session, count)
       yield { clientId, messages: load.storedMessages, bytes: storedSizeOf(load), absentMillis, evict, tenant }

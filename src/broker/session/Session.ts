@@ -40,7 +40,7 @@ import { onDeadline } from "./life/deadlines.ts"
 import { cleanUp, terminate } from "./life/end.ts"
 import { mayMiss } from "./life/lastValues.ts"
 import { inboxLimit, makesRoom } from "./life/mailboxLimit.ts"
-import { sessionRowOf } from "./life/restore.ts"
+import { awaitedSince, sessionRowOf } from "./life/restore.ts"
 import type { MovedMessages } from "./move/MovedMessages.ts"
 import { type MovingSession, SessionMove } from "./move/SessionMove.ts"
 import { Outgoing } from "./outgoing/Outgoing.ts"
@@ -78,7 +78,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
   client: ClientConnection | null = null
   /** True while a connection is attached. A plain field, because the router reads it at each pick of a shared group. */
   connected = false
-  /** When its client left. The grace period of its queue begins then (outgoing/queueCapacity.ts). */
+  /** When its client left. After a crash, this is the last time at which the broker is known to have run. */
   leftAt: number
   /** The user of the client. Null: the client gave no user name. Undefined: not known. */
   userName: string | null | undefined = undefined
@@ -131,6 +131,10 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     this.services = services
     this.registry = registry
     this.leftAt = services.scheduler.now
+  }
+
+  get awaitedSince(): number {
+    return awaitedSince(this)
   }
 
   get kind(): SessionKind {

@@ -30,6 +30,8 @@ export interface Audience {
 export interface Receiver extends Audience {
   /** The id of the session, or the key of the group. */
   readonly clientId: string
+  /** Only a session has it. Unlike `leftAt`, it leaves out the downtime of the broker. */
+  readonly awaitedSince?: number
   /** Only a group has it. */
   readonly audience?: Audience
   /** Without it, the receiver has no dead letters. */
@@ -56,14 +58,14 @@ export const reportDrops = (
   receiver: Receiver,
   { at = scheduler.now, count = 1, isAbandoned, kind, qos = 1, reason }: Drops
 ): void => {
-  const { audience, clientId } = receiver
+  const { audience, awaitedSince, clientId } = receiver
   const { connected, isBestEffort, leftAt = at } = audience ?? receiver
   const isOwed = qos > 0 && isBestEffort !== true
   if (count <= 0 || !(isOwed || connected)) return
   const raised = isOwed ? kind : qos0Dropped
   // Nobody abandons a bridge or a message rule. Its zone names it, whatever number of sessions it has.
   if (kindOf(clientId) !== "client") alerts.report(raised, zone, reason, count)
-  else if (isAbandoned === true || (!connected && at - leftAt >= abandonedMillis)) {
+  else if (isAbandoned === true || (!connected && at - (awaitedSince ?? leftAt) >= abandonedMillis)) {
     alerts.report(abandonedSessions, thisNode, reason, count)
   } else if (audience !== undefined) alerts.report(raised, clientId, reason, count)
   else alerts.reportOfClient(raised, clientId, reason, count)

@@ -140,7 +140,7 @@ export const checks: ReadonlyArray<AlertCheck<Parts<"services" | "sessions">>> =
       if (pending < longMessages) continue
       const [clientId, isAway] = [clientKeyOf(session.clientId), session.client === null]
       // Phones and sleeping devices are often away. That needs a person only if they will lose messages.
-      const queues = isAway && (now - session.leftAt > abandonedMillis || !isHalfFull(session)) ? abandoned : used
+      const queues = isAway && (now - session.awaitedSince > abandonedMillis || !isHalfFull(session)) ? abandoned : used
       queues.add(shownClient(clientId), pending, () => ({
         clientId,
         message: `${pending} messages wait, because ${causeOfQueue(session)}.`

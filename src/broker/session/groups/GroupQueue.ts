@@ -101,7 +101,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   readonly keepers = new Keepers(() => this.connectedNow())
   private readonly list: QueueList
   /** The members on other nodes, as one client. */
-  private readonly remote = { connected: false, leftAt: -Infinity }
+  private readonly remote = { connected: false, awaitedSince: -Infinity }
   private readonly refusals: Refusals = new Refusals(this)
   /** Collects the messages that members pass on, until the next turn. */
   private passedOn: Return | null = null
@@ -153,7 +153,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
 
   get absentMillis(): number | undefined {
     const { members: { leftAt }, remote, services: { scheduler } } = this
-    return leftAt === undefined || remote.connected ? undefined : scheduler.now - Math.max(leftAt, remote.leftAt)
+    return leftAt === undefined || remote.connected ? undefined : scheduler.now - Math.max(leftAt, remote.awaitedSince)
   }
 
   /** A full queue asks for each dropped message. So this goes through the members only once in `lookMillis`. */
@@ -184,7 +184,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     const { cluster, queue } = services.settings
     const shares = others.shares(key)
     const connected = others.count(key).connected > 0
-    if (remote.connected && !connected) remote.leftAt = services.scheduler.now
+    if (remote.connected && !connected) remote.awaitedSince = services.scheduler.now
     remote.connected = connected
     const outbox = members.isEmpty ? Math.min(1, shares) * groupOutbox(cluster).messages : 0
     const capacity = shares === 0

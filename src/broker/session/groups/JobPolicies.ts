@@ -165,7 +165,7 @@ export class JobPolicies implements Jobs {
       const job = this.tiedJobOf(session)
       const policy = job && this.groupOf(job.key)?.policy
       if (job === undefined || policy === undefined) continue
-      const isAway = !session.connected && now - session.leftAt >= Math.min(policy.ackTimeoutMillis, awayMillis)
+      const isAway = !session.connected && now - session.awaitedSince >= Math.min(policy.ackTimeoutMillis, awayMillis)
       if (!isAway && job.failures < (policy.maxDeliveries || Infinity)) continue
       const subject = shownClient(session.clientId)
       const message = `${subject} has not completed a job of ${job.key} in ${counted(job.failures, "attempt")}` +

@@ -16,7 +16,7 @@ import type { SessionView } from "../SessionView.ts"
 
 export interface MemberSession extends SessionView {
   readonly awaitsAck: boolean
-  readonly leftAt: number
+  readonly awaitedSince: number
   dismiss(reasonCode: number, reason: string): void
   readonly inCluster: {
     readonly token: number
@@ -222,9 +222,9 @@ export class Members {
   /** When the last member left. Undefined while one is connected. */
   get leftAt(): number | undefined {
     let last = -Infinity
-    for (const { subscriber: { connected, leftAt = -Infinity } } of this.list) {
+    for (const { subscriber: { connected, awaitedSince = -Infinity } } of this.list) {
       if (connected) return undefined
-      last = Math.max(last, leftAt)
+      last = Math.max(last, awaitedSince)
     }
     return last
   }

@@ -60,14 +60,21 @@ export const restoreSession = (
   session.expiryMillis = row.expiryMillis
   session.expiresAt = row.connected ? committedAt + row.expiryMillis : row.expiresAt
   session.expirySetting = row.expirySetting
-  // A restart gives an abandoned session no new grace period. For the others, the downtime does not count.
-  const leftAt = leftAtOf(row) ?? Infinity
-  if (leftAt < committedAt - graceMillis) session.leftAt = leftAt
+  session.leftAt = Math.min(session.leftAt, leftAtOf(row) ?? committedAt)
   setStored(session, stored.pending)
   if (stored.awaitingPubrel.length > 0) session.awaitingPubrel.restore(stored.awaitingPubrel)
   for (const subscription of subscriptions) (session.subscriptions ??= new Subscriptions(session)).set(subscription)
   restoreOwed(session, row, stored.subscriptions, false)
   restoreWill(session, row, committedAt)
+}
+
+/**
+ * Since when the client could have returned. The grace period of its queue begins then (outgoing/queueCapacity.ts).
+ * The downtime does not count against a client, unless its grace period had ended before the stop.
+ */
+export const awaitedSince = ({ leftAt, services: { scheduler, startedAt } }: RestoredSession): number => {
+  const { stoppedAt } = scheduler.clock
+  return stoppedAt > 0 && leftAt >= stoppedAt - graceMillis ? Math.max(leftAt, startedAt) : leftAt
 }
 
 /**

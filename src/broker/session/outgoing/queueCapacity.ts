@@ -32,7 +32,7 @@ export interface CapacityParts {
 export interface QueueClient {
   readonly connected: boolean
   /** When the grace period began, by the broker's clock. Undefined: it has none. */
-  readonly leftAt?: number
+  readonly awaitedSince?: number
   readonly owner?: Owner
 }
 
@@ -46,8 +46,8 @@ export interface QueueLoad {
 
 export const noLoad: QueueLoad = { queuedMessages: 0, queuedBytes: 0, storedMessages: 0, storedBytes: 0 }
 
-export const isPresent = ({ connected, leftAt = -Infinity }: QueueClient, now: number): boolean =>
-  connected || now - leftAt < graceMillis
+export const isPresent = ({ connected, awaitedSince = -Infinity }: QueueClient, now: number): boolean =>
+  connected || now - awaitedSince < graceMillis
 
 /** True if the queue holds more than `factor` times the most that it can grow to. */
 export const exceedsBurst = (messages: number, bytes: number, factor = 1): boolean =>
