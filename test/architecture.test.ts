@@ -237,7 +237,7 @@ describe("the building", () => {
       )
     )
     const shared =
-      /^(?:base\/std\/(?:backoff|BoundedMap|collections|errors|InputError|progress|replaceUtcTimes|text)\.ts|mqtt\/(?:ReasonCode\.ts|Topic\.ts|scanUtf8\.ts|sparkplug\/)|features\/(?:deadLetters\/(?:exportedLines|search\/sumOfPages|stayCauses|texts)|devices\/onboarding\/(?:columns|importFiles)|devices\/(?:settings\/presetTopics|state\/(?:causes|concernsDevice|maxUnfolded))|receipts\/texts|tenants\/quotaUnits)\.ts|manage\/(?:cluster\/replicaText|node\/backupText|preview\/Preview|queues\/deleteInParts|removal\/items|topicTree\/chartedNumber|streams\/fieldTable)\.ts|base\/platform\/(?:addresses|plainLetters|spreadsheetText)\.ts|access\/rules\/claimPairs\.ts|config\/(?:listenerTypes|tenantNames)\.ts|broker\/listener\/certificates\/newSerial\.ts)/
+      /^(?:base\/std\/(?:backoff|BoundedMap|collections|errors|InputError|progress|replaceUtcTimes|text)\.ts|mqtt\/(?:ReasonCode\.ts|Topic\.ts|scanUtf8\.ts|sparkplug\/)|features\/(?:deadLetters\/(?:exportedLines|search\/sumOfPages|stayCauses|texts)|devices\/onboarding\/(?:columns|importFiles)|devices\/(?:settings\/presetTopics|traffic\/retention|state\/(?:causes|concernsDevice|maxUnfolded))|receipts\/texts|tenants\/quotaUnits)\.ts|manage\/(?:cluster\/replicaText|node\/backupText|preview\/Preview|queues\/deleteInParts|removal\/items|topicTree\/chartedNumber|streams\/fieldTable)\.ts|base\/platform\/(?:addresses|plainLetters|spreadsheetText)\.ts|access\/rules\/claimPairs\.ts|config\/(?:listenerTypes|tenantNames)\.ts|broker\/listener\/certificates\/newSerial\.ts)/
     assert.isNotEmpty(crossing)
     assert.deepStrictEqual(crossing.flatMap((file) => [...loadedWith(file)]).filter((file) => !shared.test(file)), [])
   })

@@ -21,7 +21,14 @@ import { lossKind } from "../store/Loss.ts"
 import { openEngine } from "../store/openEngine.ts"
 import { memberStoreKind } from "../store/postgres/MemberStores.ts"
 import { moveReplicas } from "../store/replication/ReplicaFiles.ts"
-import { alertRecordKind, deadLetterKind, pluginStateKind, receiptKind, usageKind } from "../store/StoredState.ts"
+import {
+  alertRecordKind,
+  deadLetterKind,
+  pluginStateKind,
+  receiptKind,
+  trafficKind,
+  usageKind
+} from "../store/StoredState.ts"
 import { emptyStore } from "../store/transfer/emptyStore.ts"
 import { awaitBatch } from "../store/whenCommitted.ts"
 import { readStoredMember, storedMemberRecord } from "../store/workers/storedMember.ts"
@@ -92,13 +99,15 @@ const retire = Effect.fnUntraced(function* (engine: Engine, successor: Engine, l
 
 /**
  * Copies the records that no cluster moves or replicates: refused results of former message rules, the state of plugins,
- * losses, and the alerts, usage and receipts that no member has taken. The successor keeps its own value of a key. Returns how many other
+ * losses, and the alerts, usage, traffic and receipts that no member has taken. The successor keeps its own value of a key. Returns how many other
  * values are dropped for that.
  */
 const copyOwnRecords = Effect.fnUntraced(function* (engine: Engine, successor: Engine) {
   const changes = growingChanges()
   let dropped = 0
-  for (const kind of [deadLetterKind, pluginStateKind, lossKind, alertRecordKind, usageKind, receiptKind]) {
+  for (
+    const kind of [deadLetterKind, pluginStateKind, lossKind, alertRecordKind, usageKind, trafficKind, receiptKind]
+  ) {
     const present = new Map<string, Uint8Array>()
     yield* eachRecord(successor, kind, ({ key, value }) => present.set(key, value))
     yield* eachRecord(engine, kind, (record) => {

@@ -39,6 +39,8 @@ export class Counters {
   devices_not_listed_total = 0
   /** Times that the timeline of a tenant's device was cut to 8 periods, because the tenant had used its share. */
   device_timelines_condensed_total = 0
+  /** Times that the traffic of a client id on one day was added to the row of the others. */
+  device_traffic_merged_total = 0
   connections_timed_out_total = 0
   /** Runs of one actor that took more than 100 ms. All others had to wait. */
   actors_slow_total = 0

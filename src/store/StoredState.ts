@@ -40,6 +40,9 @@ export const alertRecordKind = "alert"
 /** The records of features/devices/StoredDevices.ts. */
 export const deviceRecordKind = "device"
 
+/** The records of features/devices/traffic/. They move with a hand-over, but do not prevent a leave. */
+export const trafficKind = "traffic"
+
 /**
  * The records of features/alerts/channels/StoredLogs.ts. Other nodes have their own copies, so no hand-over moves them.
  */

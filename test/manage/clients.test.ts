@@ -38,6 +38,8 @@ describe("clients", () => {
       protocol: 5,
       subscriptions: 0,
       owed: 0,
+      bytes_in: 17,
+      bytes_out: 16,
       messages_in: 0,
       messages_out: 0,
       keep_alive_seconds: 7,

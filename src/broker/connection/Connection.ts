@@ -20,7 +20,7 @@ import { type Auth, type Connect, type ControlPacket, PacketType, type ProtocolV
 import { ProtocolError } from "../../mqtt/ProtocolError.ts"
 import { type MqttRefusal, ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { RequestDecoder } from "../../mqtt/RequestDecoder.ts"
-import type { ConnectionEvent, SessionHandle, Subscribed } from "../session/ClientConnection.ts"
+import type { ClientTraffic, ConnectionEvent, SessionHandle, Subscribed } from "../session/ClientConnection.ts"
 import { OutgoingAliases } from "../session/outgoing/OutgoingAliases.ts"
 import type { Outlet } from "../session/outgoing/Outlet.ts"
 import { BridgeClientTranslation, type Translation } from "../session/Translation.ts"
@@ -32,6 +32,7 @@ import { connectionLog } from "./connectionLog.ts"
 import { type ConnectionServices, type ListenerHandle, outletFor } from "./ConnectionServices.ts"
 import { autoSubscribe, FilterRequest } from "./FilterRequest.ts"
 import { loopAdvice } from "./loopAdvice.ts"
+import { MeteredMailbox } from "./MeteredMailbox.ts"
 import {
   afterHttpCheck,
   crashedEnding,
@@ -47,7 +48,7 @@ import {
 import { Incoming, type Publisher } from "./publish/Incoming.ts"
 import { acceptance, connackVersion, fittingConnack, fittingDisconnect, refusalConnack } from "./responses.ts"
 import { type OtherResult, RuleAsking } from "./RuleAsking.ts"
-import { ChunkMailbox, progressAfter, slowestBytesPerSecond, takeFrames } from "./takeFrames.ts"
+import { progressAfter, slowestBytesPerSecond, takeFrames } from "./takeFrames.ts"
 
 /** A client that does not read its last bytes is disconnected after this time, in ms. */
 const lingerMillis = 5_000
@@ -96,7 +97,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   readonly refusal: MqttRefusal | undefined
   private readonly listener: ListenerHandle<Connection>
   private readonly reader: FrameReader
-  private readonly chunks: ChunkMailbox
+  private readonly chunks: MeteredMailbox
   private readonly idle: IdleTimer
   phase: Phase = Phase.AwaitingConnect
   /** The CONNECT, until its CONNACK. */
@@ -133,7 +134,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     this.refusal = refusal
     this.listener = listener
     this.reader = new FrameReader(Math.min(connection.maxConnectSize, connection.maxPacketSize))
-    this.chunks = new ChunkMailbox(socket, connection.mailboxBytes)
+    this.chunks = new MeteredMailbox(socket, connection.mailboxBytes)
     const connectTimeout = listener.settings.connectTimeoutMillis || connection.connectTimeoutMillis
     this.idle = new IdleTimer(wheel, this, scheduler.now, connectTimeout)
   }
@@ -214,6 +215,16 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     return this.incoming
   }
 
+  /** Part of `ClientConnection`. */
+  get traffic(): ClientTraffic {
+    return this.chunks.traffic(this.outlet, this.incoming)
+  }
+
+  /** Part of `ClientConnection`. */
+  takeTraffic(): ClientTraffic | undefined {
+    return this.chunks.takeTraffic(this.outlet, this.incoming)
+  }
+
   get remoteAddress(): string {
     return `${this.socket.remoteAddress}:${this.socket.remotePort}`
   }
@@ -233,6 +244,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   /** The client has sent bytes. While the mailbox is full the socket is not read, and the client has to wait. */
   onChunk(chunk: Buffer): void {
     if (this.phase === Phase.Closed) return
+    this.chunks.bytesReceived += chunk.length
     this.chunks.push(chunk)
     if (this.phase === Phase.AwaitingConnect && this.services.router.remote.holdsConnect(this)) return
     this.wake()

@@ -88,7 +88,7 @@ export interface ClientHooks {
 export type DeviceConnection =
   & Pick<
     ClientConnection,
-    "accepting" | "connectedAt" | "hasEnded" | "lastMessage" | "subject" | "version"
+    "accepting" | "connectedAt" | "hasEnded" | "lastMessage" | "subject" | "takeTraffic" | "version"
   >
   & { readonly socket?: { readonly peerCertificate?: { readonly expiresAt: number } | undefined } }
 

@@ -41,6 +41,14 @@ export type ConnectionEvent =
     readonly detail?: string | undefined
   }
 
+/** The bytes of all MQTT packets, and the number of PUBLISH packets. "in" is from the client to the broker. */
+export interface ClientTraffic {
+  readonly bytes_in: number
+  readonly bytes_out: number
+  readonly messages_in: number
+  readonly messages_out: number
+}
+
 export interface ClientConnection {
   /** More portions of the same SUBSCRIBE or UNSUBSCRIBE follow. Only the ack of the last one waits for the store. */
   readonly asksMore?: boolean
@@ -61,6 +69,10 @@ export interface ClientConnection {
   readonly hasEnded?: boolean
   /** Null until the client publishes. The time is of the broker's clock. */
   readonly lastMessage?: { readonly lastMessageAt: number; readonly lastTopic: string } | null
+  /** Since the socket was opened. A client within the broker has none. */
+  readonly traffic?: ClientTraffic
+  /** Returns the traffic since the last call, if there was any. So only one part of the broker may call it. */
+  takeTraffic?(): ClientTraffic | undefined
   /** These services have the settings of the listener's zone. A session that this connection creates keeps them. */
   readonly services: SessionServices
   /** The id of the session that this connection asks for (config/sessionIds.ts). */

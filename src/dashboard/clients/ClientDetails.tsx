@@ -150,6 +150,8 @@ const Connection = (
       [t.expiry, session.expiry_seconds === null ? texts.page.never : spanText(session.expiry_seconds)],
       [t.messagesIn, connection?.messages_in],
       [t.messagesOut, connection?.messages_out],
+      [t.bytesIn, connection?.bytes_in && bytesText(connection.bytes_in)],
+      [t.bytesOut, connection?.bytes_out && bytesText(connection.bytes_out)],
       [t.queued, numberText(queue.in_memory + queue.on_disk)],
       [t.inFlight, numberText(in_flight.total)],
       [t.will, will?.topic]

@@ -4,7 +4,7 @@ import { useState } from "preact/hooks"
 import type { ClientsPage } from "../../manage/clients/api.ts"
 import type { Attention } from "../../manage/overview/api.ts"
 import type { SessionsPage } from "../../manage/sessions/api.ts"
-import { counted, protocolText, withLocalTimes } from "../format/numbers.ts"
+import { bytesText, counted, protocolText, withLocalTimes } from "../format/numbers.ts"
 import {
   clientPanels,
   clientRecords,
@@ -133,6 +133,12 @@ const ClientList = ({ current, find, isAway, noMatch, setSorting, sorting, tenan
               { title: c.rate, kind: "number", sort: "rate", cell: (row) => row.messages_per_second ?? 0 },
               { title: c.messagesIn, kind: "number minor", cell: (row) => row.messages_in },
               { title: c.messagesOut, kind: "number minor", cell: (row) => row.messages_out },
+              {
+                title: c.bytes,
+                kind: "number",
+                sort: "bytes",
+                cell: ({ bytes_in, bytes_out = 0 }) => bytes_in === undefined ? "–" : bytesText(bytes_in + bytes_out)
+              },
               { title: c.waiting, kind: "number", sort: "owed", cell: (row) => row.owed },
               {
                 title: c.since,

@@ -20,7 +20,7 @@ import type { Parts } from "../../manage/server/NodeParts.ts"
 import type { EventInfo } from "../../metrics/ClientEvents.ts"
 import type { NamedRecords } from "../../store/ReplicatedRecords.ts"
 import { deviceListFull } from "./alerts.ts"
-import { Device } from "./Device.ts"
+import { Device, stayMillis } from "./Device.ts"
 import type { DeviceLabel } from "./DeviceLabel.ts"
 import { DeviceLogins, keyIn, loginKeysOf } from "./DeviceLogins.ts"
 import {
@@ -131,6 +131,8 @@ export class Devices {
   unsaved: Set<string> | undefined = undefined
   /** The store has to write or delete the record of this id in the present batch. */
   readonly changedForGood = new Signal<[clientId: string]>()
+  /** The list has no room for this id, or drops it before it has returned. */
+  readonly givenUp = new Signal<[clientId: string]>()
   private readonly node: DevicesNode
   /** The packed records, by client id. */
   private readonly entries = new Map<string, string>()
@@ -152,6 +154,10 @@ export class Devices {
   /** The devices that have an entry. Those in their first connection have none. */
   get size(): number {
     return this.entries.size
+  }
+
+  get limit(): number {
+    return this.node.live.current.devices.maxDevices || this.defaultLimit
   }
 
   find(clientId: string): Device | undefined {
@@ -207,6 +213,24 @@ export class Devices {
     const login = (session?.client && this.logins.deviceOf(session.client)) ??
       this.labelOfUser(userName ?? session?.userName ?? "")
     return login === undefined || tenantOfSession(login) !== tenantOfSession(clientId) ? undefined : this.find(login)
+  }
+
+  /** The one device for which the traffic of a connection counts. Undefined if its client id is not listed. */
+  idOf(connection: DeviceConnection): string | undefined {
+    const [clientId, login] = [keyOf(connection), this.logins.deviceOf(connection)]
+    return isDeviceId(clientId) && this.hasOwnRow(connection) ? clientId : login
+  }
+
+  isForgotten(connection: DeviceConnection): boolean {
+    return this.forgotten.has(connection)
+  }
+
+  /** A device is unlisted during a long first connection, and after its entry has moved to another node. */
+  standingOf(clientId: string): "kept" | "newcomer" | "unlisted" {
+    const [device, packed] = [this.find(clientId), this.entries.get(clientId)]
+    if (device === undefined) return "unlisted"
+    if (this.isWanted(device) || (packed !== undefined && (mayBeStored(packed) || device.isOnline))) return "kept"
+    return device.isOnline && device.connectedAt + stayMillis <= this.now ? "unlisted" : "newcomer"
   }
 
   /** True if this client has last logged in from the network of that address. */
@@ -318,13 +342,19 @@ export class Devices {
   disconnected(connection: DeviceConnection, because: string, reason = "the client sent DISCONNECT"): void {
     const { logins } = this
     const login = logins.deviceOf(connection)
-    const hasOwnRow = login === undefined || !(logins.isSoleClient(connection) || logins.isLeftBehind(connection))
+    const hasOwnRow = this.hasOwnRow(connection)
     logins.delete(connection)
     if (hasOwnRow) this.noteEnd(keyOf(connection), connection, because, reason)
     if (login === undefined) return
     this.noteEnd(login, connection, because, reason)
     // It may have returned to another node with another id, which is no takeover.
     this.peers.value?.announce(login)
+  }
+
+  private hasOwnRow(connection: DeviceConnection): boolean {
+    const { logins } = this
+    return logins.deviceOf(connection) === undefined ||
+      !(logins.isSoleClient(connection) || logins.isLeftBehind(connection))
   }
 
   private noteEnd(clientId: string, connection: DeviceConnection, because: string, reason: string): void {
@@ -413,6 +443,7 @@ export class Devices {
       const keptMillis = isEstablished(packed) ? forgetAfterMillis : Math.min(forgetAfterMillis, newcomerMillis)
       const isOver = this.node.scheduler.clock.downtimes.endOf(device.lastSeenAt, keptMillis) < this.now &&
         this.mayGo(device)
+      if (isOver && !isEstablished(packed)) this.givenUp.emit(clientId)
       if (isOver || this.isOrphan(clientId, packed)) this.drop(clientId)
       yield 1
     }
@@ -421,10 +452,6 @@ export class Devices {
 
   private get now(): number {
     return this.node.scheduler.now
-  }
-
-  private get limit(): number {
-    return this.node.live.current.devices.maxDevices || this.defaultLimit
   }
 
   private *reversed(): Iterable<readonly [string, string]> {
@@ -596,7 +623,9 @@ export class Devices {
       for (const clientId of ids.splice(0, Math.min(500, 1 + (ids.length >> 6)))) {
         const packed = this.entries.get(clientId)
         if (packed === undefined || isEstablished(packed)) continue
-        if (this.mayGo(new Device(clientId, packed, undefined))) this.drop(clientId)
+        if (!this.mayGo(new Device(clientId, packed, undefined))) continue
+        this.drop(clientId)
+        this.givenUp.emit(clientId)
       }
     }
     if (ids.length === 0) this.newcomers.delete(owner)
@@ -607,6 +636,7 @@ export class Devices {
   private reportFull(clientId: string, { address, user_name }: DeviceRecord): void {
     const { counters, log } = this.node
     counters.devices_not_listed_total++
+    this.givenUp.emit(clientId)
     const fields = { limit: "devices.max_devices", client_id: clientId, user_name: user_name || undefined, address }
     log.warning("device not remembered: the list or the share of its owner is full", fields, deviceListFull)
   }

@@ -12,6 +12,8 @@ import { DevicesService } from "./DevicesService.ts"
 import { maintenanceSince } from "./state/maintenance.ts"
 import { StoredDevices } from "./StoredDevices.ts"
 import { followStates } from "./timeline/followStates.ts"
+import { DeviceTraffic } from "./traffic/DeviceTraffic.ts"
+import { TrafficService } from "./traffic/TrafficService.ts"
 
 const sweepCode = Effect.promise(() => import("./removal/sweepDevices.ts"))
 
@@ -30,9 +32,14 @@ export const layer = Layer.effectContext(Effect.gen(function* () {
     "tenants"
   )
   const devices = new Devices(node, node.builtIn.records.of(deviceLabelKind))
+  const traffic = new DeviceTraffic(node, devices)
   yield* observe({
     connectionAccepted: (connection) => devices.connected(connection),
-    connectionEnded: (connection, because, reason) => devices.disconnected(connection, because, reason)
+    connectionEnded: (connection, because, reason) => {
+      // Afterwards the list no longer knows the login of the connection.
+      traffic.book(connection)
+      devices.disconnected(connection, because, reason)
+    }
   })
   devices.maintenance.set((clientId) => maintenanceSince(node, clientId))
   const stored = new StoredDevices(devices, node, node, node.stoppedAt)
@@ -47,7 +54,7 @@ export const layer = Layer.effectContext(Effect.gen(function* () {
     Effect.forever,
     Effect.forkScoped
   )
-  const rounds = [yield* followStates(devices, node), yield* stored.start]
+  const rounds = [yield* followStates(devices, node), yield* stored.start, yield* traffic.start]
   yield* addHooks({
     apply: () => devices.labels.size === 0 ? Effect.void : Effect.asVoid(changed.open),
     state: {
@@ -56,9 +63,12 @@ export const layer = Layer.effectContext(Effect.gen(function* () {
       watches: recordState(node, { [watchStateKind]: () => true, [watchedTopicsKind]: () => true })
     },
     beforeSweep: (sweep) => Effect.flatMap(sweepCode, ({ noteClientIds }) => noteClientIds(devices, sweep)),
-    sweep: (sweep) => Effect.flatMap(sweepCode, ({ sweepDevices }) => sweepDevices(devices, sweep)),
+    sweep: (sweep) => Effect.flatMap(sweepCode, ({ sweepDevices }) => sweepDevices(devices, traffic, sweep)),
     afterChecks: () => rounds.forEach((startIfDue) => startIfDue()),
-    onStop: stored.onStop
+    onStop: () => [stored, traffic].forEach((one) => one.onStop())
   })
-  return Context.make(DevicesService, devices).pipe(Context.add(KnownDevices, devices))
+  return Context.make(DevicesService, devices).pipe(
+    Context.add(KnownDevices, devices),
+    Context.add(TrafficService, traffic)
+  )
 }))

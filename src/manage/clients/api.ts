@@ -7,9 +7,16 @@ import { declared, group } from "../endpoint.ts"
 import { Invalid, NotFound } from "../errors.ts"
 import { ClientEvent } from "../events/api.ts"
 import { pageFields, pageQuery, paging, tenantOfRow, tenantQuery } from "../pages.ts"
+import { trafficSorts } from "./trafficSorts.ts"
 
-/** The messages that the client has published, and those that it was sent, since it connected. */
-const traffic = { messages_in: Schema.Int, messages_out: Schema.Int }
+const traffic = {
+  /** The messages that the client has published, and those that it was sent, since it connected. */
+  messages_in: Schema.Int,
+  messages_out: Schema.Int,
+  /** The bytes of all its MQTT packets. Nodes of earlier releases leave them out. */
+  bytes_in: Schema.optional(Schema.Int),
+  bytes_out: Schema.optional(Schema.Int)
+}
 
 export const Client = Schema.Struct({
   client_id: Schema.String,
@@ -42,7 +49,7 @@ export const ClientsPage = Schema.Struct({ ...pageFields, clients: Schema.Array(
 export const ClientsQuery = Schema.Struct({
   ...pageQuery,
   ...tenantQuery,
-  sort: Schema.optional(Schema.Literals(["client_id", "owed", "connected_at", "rate"])),
+  sort: Schema.optional(Schema.Literals(["client_id", "owed", "connected_at", "rate", ...trafficSorts])),
   rates: Schema.optional(Schema.Literals(["true", "false"])),
   /** The start of a client id, a user name or an address. */
   find: Schema.optional(Schema.String),
@@ -178,7 +185,7 @@ export const ClientsApi = group("clients", {
     .pipe(declared({
       summary: "List the connected clients",
       description:
-        `The filters user_name, address, listener and protocol narrow the list. find is the start of a client id, a user name or an address. With rates=true or sort=rate the node counts the messages of each client for two minutes. ${paging}`,
+        `The filters user_name, address, listener and protocol narrow the list. find is the start of a client id, a user name or an address. With rates=true or sort=rate the node counts the messages of each client for two minutes. sort=bytes adds up both directions. ${paging}`,
       forTenants: "Only the tenant's clients.",
       combining: mergedPages
     })),

@@ -15,6 +15,7 @@ import { aligned, bytesText, plain, timeText } from "../../base/terminal/render.
 import { ask, askForPage, inHelp, print, tenantRows } from "../ctl/subcommand.ts"
 import { askEvents, eventLines, lastSeenLines } from "../events/ctl.ts"
 import type { ClientDetails } from "./api.ts"
+import { trafficSorts } from "./trafficSorts.ts"
 
 export const clientId = namedArgument("client-id", "The id of the client")
 export const userFlag = textFlag("user", "NAME", "Show only clients with this user name")
@@ -23,10 +24,12 @@ const protocols: ReadonlyMap<number, string> = new Map([[3, "3.1"], [4, "3.1.1"]
 
 export const protocolName = (level: number): string => protocols.get(level) ?? String(level)
 
+const knownBytes = (bytes: number | undefined): string => bytes === undefined ? "-" : bytesText(bytes)
+
 const list = Command.make("list", {
   ...listFlags,
   tenant: onlyTenant,
-  sort: sortFlag(["client_id", "owed", "connected_at"]),
+  sort: sortFlag(["client_id", "owed", "connected_at", ...trafficSorts]),
   user_name: userFlag,
   address: textFlag("address", "NETWORK", "Show only clients from this address or network, as in 10.0.0.0/8"),
   listener: textFlag("listener", "NAME", "Show only clients of this listener"),
@@ -36,7 +39,7 @@ const list = Command.make("list", {
     field: "clients",
     noun: "connections",
     tenantAfter: 1,
-    headings: ["CLIENT ID", "USER", "PEER", "LISTENER", "MQTT", "SUBSCRIPTIONS", "PENDING"],
+    headings: ["CLIENT ID", "USER", "PEER", "LISTENER", "MQTT", "SUBSCRIPTIONS", "PENDING", "BYTES IN", "BYTES OUT"],
     cells: (client) => [
       plain(client.client_id),
       plain(client.user_name ?? "-"),
@@ -44,7 +47,9 @@ const list = Command.make("list", {
       client.listener,
       protocolName(client.protocol),
       String(client.subscriptions),
-      String(client.owed)
+      String(client.owed),
+      knownBytes(client.bytes_in),
+      knownBytes(client.bytes_out)
     ]
   })).pipe(
     Command.withDescription(
@@ -105,7 +110,8 @@ const detailLines = (client: ClientDetails): ReadonlyArray<string> => {
       ...(connection === null ? [["connected", "no"]] : [
         ["connected", `since ${timeText(connection.connected_at)} from ${connection.peer} on ${connection.listener}`],
         ["protocol", `MQTT ${protocolName(connection.protocol)}, keep alive ${connection.keep_alive_seconds} s`],
-        ["messages", `${connection.messages_in} in, ${connection.messages_out} out`]
+        ["messages", `${connection.messages_in} in, ${connection.messages_out} out`],
+        ["bytes", `${knownBytes(connection.bytes_in)} in, ${knownBytes(connection.bytes_out)} out`]
       ]),
       ...sessionRows(client)
     ]),

@@ -30,6 +30,7 @@ import type {
   ClientWill,
   WaitingMessage
 } from "./api.ts"
+import { noTraffic, trafficKey } from "./trafficSorts.ts"
 
 type Needs = Parts<"auditLog" | "builtIn" | "listeners" | "log" | "scheduler" | "sessions" | "trafficWatch">
 
@@ -55,7 +56,9 @@ export const handlers: Handlers<typeof ClientsApi, Needs> = (node) => ({
         ? ({ client }) => clock.toSystemTime(client.connectedAt)
         : sort === "rate"
         ? rateOf
-        : undefined,
+        : sort === undefined || sort === "client_id"
+        ? undefined
+        : ({ client }) => trafficKey(trafficOf(client), sort),
       matches: (connected) => matches(connected.client) && (find === undefined || beginsWith(connected, find)),
       rowOf: (connected) => ({
         ...clientRow(scope, connected, clock),
@@ -157,10 +160,8 @@ const clientFilter = (query: ClientsQuery): Effect.Effect<(client: ClientConnect
 /** Null stands for "never" and "for ever". */
 export const secondsOf = (millis: number): number | null => millis === Infinity ? null : millis / 1000
 
-const trafficOf = ({ outlet }: ClientConnection) => ({
-  messages_in: outlet.messagesReceived,
-  messages_out: outlet.messagesSent
-})
+const trafficOf = ({ outlet, traffic }: ClientConnection) =>
+  traffic ?? { ...noTraffic, messages_out: outlet.messagesSent }
 
 const clientRow = (scope: Scope, { client, session }: Connected, clock: SteadyClock): Client => ({
   ...scope.client(session.clientId),

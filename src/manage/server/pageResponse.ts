@@ -158,8 +158,8 @@ function* joined(parts: ReadonlyArray<Uint8Array>): Work<Uint8Array> {
   return bytes
 }
 
-function* writePage(field: string, { next, rows, total }: Page<unknown>): Work<Uint8Array> {
-  const head = JSON.stringify({ total, next })
+function* writePage(field: string, { next, rows, total }: Page<unknown>, more: object): Work<Uint8Array> {
+  const head = JSON.stringify({ total, next, ...more })
   const parts = [Buffer.from(`${head.slice(0, -1)},${JSON.stringify(field)}:[`)]
   for (let at = 0; at < rows.length; at += rowsPerPart) {
     const text = JSON.stringify(rows.slice(at, at + rowsPerPart))
@@ -185,18 +185,22 @@ function* writeLines(
   return yield* joined(parts)
 }
 
-/** Returns the page that `query` asks for. `field` is the name of the entries in the response. */
+/**
+ * Returns the page that `query` asks for. `field` is the name of the entries in the response. `more` has further
+ * fields, for a list that no other node merges.
+ */
 export const pageResponse = Effect.fnUntraced(function* <Entry, Row>(
   node: Parts<"scheduler">,
   field: string,
   query: PageRequest,
-  listing: () => Listing<Entry, Row>
+  listing: () => Listing<Entry, Row>,
+  more: object = {}
 ) {
   yield* checkCursor(query)
   const page = yield* runInSlices(node, () => makePage(query, listing()))
   const { headers } = yield* HttpServerRequest.HttpServerRequest
   const asLines = headers["accept"] === linesType
-  const bytes = yield* runInSlices(node, () => asLines ? writeLines(field, page) : writePage(field, page))
+  const bytes = yield* runInSlices(node, () => asLines ? writeLines(field, page) : writePage(field, page, more))
   const type = asLines ? linesType : "application/json"
   return HttpServerResponse.raw(bytesResponse(bytes, { headers: { "content-type": type } }))
 })

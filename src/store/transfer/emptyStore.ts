@@ -11,6 +11,7 @@ import {
   deviceRecordKind,
   notificationLogKind,
   pluginScopeKind,
+  trafficKind,
   upgradeKind,
   usageStoreKind,
   watchedTopicsKind,
@@ -34,7 +35,8 @@ const aboutTheNode = [
   notificationLogKind,
   alertRecordKind,
   rewindKind,
-  deviceRecordKind
+  deviceRecordKind,
+  trafficKind
 ]
 
 /** A store whose records only describe its node counts as empty. */
@@ -48,7 +50,11 @@ export const isEmpty = Effect.fnUntraced(function* (
 
 /** A damaged store may only look empty, and an alert may be the only record of a loss. Devices count too. */
 export const mayHaveData = Effect.fnUntraced(function* (reader: StoreReader) {
-  if ((yield* reader.recordKinds).some((kind) => [alertRecordKind, rewindKind, deviceRecordKind].includes(kind))) {
+  if (
+    (yield* reader.recordKinds).some((kind) =>
+      [alertRecordKind, rewindKind, deviceRecordKind, trafficKind].includes(kind)
+    )
+  ) {
     return true
   }
   return !(yield* isEmpty(reader)) || reader.damaged.size > 0 || (yield* reader.errors).length > 0

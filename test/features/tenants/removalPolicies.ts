@@ -20,7 +20,7 @@ export const statePolicies: Readonly<Record<StateKind, string>> = {
 
 /** The other kinds of records, by their names. */
 export const recordPolicies: Readonly<Record<string, ReadonlyArray<string>>> = {
-  "deleted": ["delayed", "device", "device_label", "alert", "watched_topics", "cluster_retained", "receipt"],
+  "deleted": ["delayed", "device", "device_label", "alert", "watched_topics", "cluster_retained", "receipt", "traffic"],
   "deleted with the tenant's part of a stream": [
     "stream_log",
     "stream_run",

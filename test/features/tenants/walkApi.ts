@@ -159,8 +159,8 @@ const requestsOf = (
 
 const dependsOnTime = /^(?:at|until|since|time|.*_at|.*_since|.*_per_second|interval_millis|online_share)$/
 
-/** The operator's service reads the tenant's topics, so its `messages_out` grows. */
-const growingUsage = /^(?:messages_out|stored_bytes)$/
+/** The operator's service reads the tenant's topics, so its `messages_out` and `bytes_out` grow. */
+const growingUsage = /^(?:messages_out|bytes_out|stored_bytes)$/
 
 /** Ids and cursors contain timestamps. */
 const steadyField = (name: string, value: unknown): unknown => {

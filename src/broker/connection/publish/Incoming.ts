@@ -61,6 +61,9 @@ export class Incoming implements PublishHandler, RateOwner {
   /** For the list of devices. The message itself would pin its buffer. */
   lastMessageAt = 0
   lastTopic = ""
+  /** All PUBLISH packets, and those that `takeTraffic` has returned. */
+  messagesReceived = 0
+  messagesTaken = 0
   /** The DISCONNECT that waits for `drain`. It is empty if the client gets none. Null: the connection does not drain. */
   farewell: Uint8Array | null = null
   /** The client has repeated a refused QoS 2 message, and has not sent PUBREL for it. */
@@ -446,7 +449,7 @@ export class Incoming implements PublishHandler, RateOwner {
 
   private count(qos: number): void {
     const { counters } = this.services
-    this.outlet.messagesReceived++
+    this.messagesReceived++
     if (qos === 0) counters.messages_received_qos0_total++
     else if (qos === 1) counters.messages_received_qos1_total++
     else counters.messages_received_qos2_total++

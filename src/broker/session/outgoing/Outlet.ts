@@ -57,7 +57,7 @@ export class Arena {
 export class Outlet implements Task {
   /** The PUBLISH packets of this connection, for the management API. Connection has no room for further fields. */
   messagesSent = 0
-  messagesReceived = 0
+  private flushedBytes = 0
   /** True while the socket holds more than the high watermark. Then messages wait, but see `dropsQos0`. */
   congested = false
   /** The client that gets these bytes, for a live trace. */
@@ -134,6 +134,11 @@ export class Outlet implements Task {
     return this.unsent
   }
 
+  /** All bytes that were appended. */
+  get bytesSent(): number {
+    return this.flushedBytes + this.pending
+  }
+
   /** The bytes that the kernel has not taken by now. */
   get waitingBytes(): number {
     return this.pending + (this.unsent === 0 ? 0 : this.socket.bufferedBytes)
@@ -203,6 +208,7 @@ export class Outlet implements Task {
     this.buffer = null
     this.pending = 0
     this.counters.bytes_sent_total += pending
+    this.flushedBytes += pending
     if (pending > smallestSlice) this.useQueue()
     const taken = this.earlier === null
       ? this.socket.write(buffer, this.start, this.end)

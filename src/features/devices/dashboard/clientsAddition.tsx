@@ -1,9 +1,10 @@
-// Adds the list of devices and the watches to the page of clients.
+// Adds the list of devices, their traffic and the watches to the page of clients.
 import type { ClientsAddition } from "../../../dashboard/slots.ts"
 import { isOpen } from "../../../dashboard/state/api.ts"
 import { ctl, flagsOf } from "../../../dashboard/widgets/Copy.tsx"
 import { DeviceList, readFilter } from "./DeviceList.tsx"
-import { deviceTexts as t } from "./texts.ts"
+import { deviceTexts as t, trafficTexts } from "./texts.ts"
+import { chosenPeriod, TrafficList } from "./Traffic.tsx"
 import { Watches } from "./Watches.tsx"
 import { OrWatchForm } from "./WatchForm.tsx"
 
@@ -18,7 +19,17 @@ export const clientsAddition: ClientsAddition = {
       list: <DeviceList {...search} />
     }
     const watches = { label: t.watches, command: ctl("watches", "list"), list: <Watches /> }
-    return isOpen("watches") ? [devices, watches] : [devices]
+    const traffic = {
+      label: trafficTexts.title,
+      searchLabel: trafficTexts.search,
+      command: ctl(
+        "traffic",
+        "list",
+        ...flagsOf({ period: chosenPeriod(), search: search.find, tenant: search.tenant })
+      ),
+      list: <TrafficList {...search} />
+    }
+    return isOpen("watches") ? [devices, traffic, watches] : [devices, traffic]
   },
   Wrapper: OrWatchForm
 }

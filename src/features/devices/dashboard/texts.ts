@@ -99,3 +99,18 @@ export const deviceTexts = {
   revoked: "revoked",
   expired: "expired"
 } as const
+
+export const trafficTexts = {
+  title: "Traffic",
+  search: "Search by client id",
+  period: "Period (UTC)",
+  months: "Months",
+  days: "Days",
+  bytes: "Bytes",
+  bytesIn: "Bytes in",
+  bytesOut: "Bytes out",
+  messagesIn: "Messages in",
+  messagesOut: "Messages out",
+  others: "(others)",
+  none: "There was no traffic."
+} as const

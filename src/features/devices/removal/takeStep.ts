@@ -1,5 +1,5 @@
 // One node's part in the removal of a device: it reports what it has, drops the will, or ends all of it.
-import { Effect } from "effect"
+import { Effect, Fiber } from "effect"
 import type { Work } from "../../../base/otp/inSlices.ts"
 import type { Connection } from "../../../broker/connection/Connection.ts"
 import type { DelayedMessage } from "../../../broker/publish/delayed/DelayedMessage.ts"
@@ -10,12 +10,14 @@ import { type Parts, runInSlices } from "../../../manage/server/NodeParts.ts"
 import { atMost } from "../../../manage/server/pageResponse.ts"
 import { dropWill, endSession } from "../../../manage/sessions/endSession.ts"
 import { askSession } from "../../../manage/sessions/handlers.ts"
+import { upkeepFailed } from "../../../metrics/generalAlerts.ts"
 import type { Device } from "../Device.ts"
 import { keyIn } from "../DeviceLogins.ts"
 import { devicesOn } from "../DevicesService.ts"
+import { trafficOn } from "../traffic/TrafficService.ts"
 import type { DeviceTraces, Login, RemovalStep } from "./api.ts"
 
-type Needs = Parts<"delayed" | "extensions" | "listeners" | "scheduler" | "sessions">
+type Needs = Parts<"delayed" | "extensions" | "listeners" | "log" | "scheduler" | "sessions">
 
 /** A node names this many other devices for each name. */
 const maxOthers = 5
@@ -52,6 +54,14 @@ export const takeStep = Effect.fnUntraced(
     yield* runInSlices(node, function* () {
       for (const one of delayedOf(node, clientId)) yield one !== undefined && node.delayed.cancel(one) ? 8 : 1
     })
+    // A failing or busy store must not keep a stolen device connected to the other nodes.
+    const erasing = yield* trafficOn(node).eraseDevices([key]).pipe(
+      Effect.catch(({ message: reason }) =>
+        Effect.sync(() => node.log.warning("store: the traffic of a removed device stays", { reason }, upkeepFailed))
+      ),
+      Effect.forkDetach
+    )
+    yield* Effect.timeoutOption(Fiber.join(erasing), "500 millis")
     return traces
   }
 )

@@ -6,9 +6,10 @@ import { randomBytes } from "node:crypto"
 import { Signal } from "../../../base/std/hooks.ts"
 import type { Parts } from "../../../manage/server/NodeParts.ts"
 import { upkeepFailed } from "../../../metrics/generalAlerts.ts"
+import type { Day } from "../../../metrics/ledger/UsageCalendar.ts"
 import type { StoreFailure } from "../../../store/Engine.ts"
 import { usageKind, usageStoreKind } from "../../../store/StoredState.ts"
-import { type Day, dayOfKey, decodeUsage, encodeUsage, type UsageRecord } from "./UsageRecord.ts"
+import { dayOfKey, decodeUsage, encodeUsage, type UsageRecord } from "./UsageRecord.ts"
 
 type Needs = Parts<"currentSettings" | "engine" | "journal" | "log">
 

@@ -3,9 +3,7 @@
 import { sumOf } from "../../../base/std/collections.ts"
 import type { TenantKey } from "../../../config/tenantNames.ts"
 import { noTraffic, type Traffic } from "../../../metrics/ledger/TenantTraffic.ts"
-
-/** A date in UTC, as in "2026-03-31". */
-export type Day = string
+import type { Day } from "../../../metrics/ledger/UsageCalendar.ts"
 
 export interface UsageRecord extends Traffic {
   /** "DAY TENANT-KEY RUN". The run is random. */
@@ -19,11 +17,6 @@ export interface UsageRecord extends Traffic {
   /** Retained messages and replicated records. Each node has all of them. */
   retained_bytes: number
 }
-
-export const dayOf = (systemTime: number): Day => new Date(systemTime).toISOString().slice(0, 10)
-
-export const isDay = (text: string): boolean =>
-  /^\d{4}-\d\d-\d\d$/.test(text) && !Number.isNaN(Date.parse(text)) && dayOf(Date.parse(text)) === text
 
 export const dayOfKey = (key: string): Day => key.slice(0, 10)
 

@@ -9,10 +9,10 @@ import type { Family } from "../../../metrics/Family.ts"
 import { upkeepFailed } from "../../../metrics/generalAlerts.ts"
 import { type Owner, tenantOfOwner, tenantOwner } from "../../../metrics/ledger/Owner.ts"
 import type { TrafficRecorder } from "../../../metrics/ledger/TenantTraffic.ts"
+import { type Day, UsageCalendar } from "../../../metrics/ledger/UsageCalendar.ts"
 import { type Holdings, TenantMetrics } from "./TenantMetrics.ts"
-import { UsageCalendar } from "./UsageCalendar.ts"
 import { randomId, type UsageLog } from "./UsageLog.ts"
-import { addTraffic, type Day, emptyRecord, type UsageRecord } from "./UsageRecord.ts"
+import { addTraffic, emptyRecord, type UsageRecord } from "./UsageRecord.ts"
 
 type Needs = Parts<
   | "builtIn"

@@ -9,11 +9,12 @@ import { addHooks, ownCluster } from "../../../manage/feature/Extension.ts"
 import { parts } from "../../../manage/feature/parts.ts"
 import type { Parts } from "../../../manage/server/NodeParts.ts"
 import { upkeepFailed } from "../../../metrics/generalAlerts.ts"
+import { dayOf } from "../../../metrics/ledger/UsageCalendar.ts"
 import { leaseOf } from "../../../store/shared/HeldLease.ts"
 import { awaitBatch } from "../../../store/whenCommitted.ts"
 import { usageGapKind } from "./UsageGap.ts"
 import { UsageLogService } from "./UsageLogService.ts"
-import { dayOf, type UsageRecord } from "./UsageRecord.ts"
+import type { UsageRecord } from "./UsageRecord.ts"
 import { movedUsage, ownDays, ownRecords, usageDays, usageRecords } from "./usageRequests.ts"
 
 type Failing<A> = Effect.Effect<A, { readonly message: string }>

@@ -10,10 +10,11 @@ import { CurrentPrincipal } from "../../../manage/Principal.ts"
 import type { Handlers } from "../../../manage/server/Handlers.ts"
 import { downloadHeaders } from "../../../manage/server/jointResponse.ts"
 import { nodeName, type Parts } from "../../../manage/server/NodeParts.ts"
+import { type Day, dayOf, isDay } from "../../../metrics/ledger/UsageCalendar.ts"
 import type { UsageApi, UsagePage, UsageQuery, UsageRow } from "./api.ts"
 import { csvHead, csvLines } from "./usageCsv.ts"
 import { usageGapKind } from "./UsageGap.ts"
-import { type DailyUsage, type Day, dayOf, isDay, sumsByTenant } from "./UsageRecord.ts"
+import { type DailyUsage, sumsByTenant } from "./UsageRecord.ts"
 import { ownDays, ownRecords, usageDays, usageRecords } from "./usageRequests.ts"
 
 type Needs = Parts<"builtIn" | "clusteredNode" | "currentSettings" | "extensions" | "scheduler">

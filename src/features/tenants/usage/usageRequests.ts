@@ -2,8 +2,9 @@
 import { Effect } from "effect"
 import { requestKind } from "../../../cluster/requests/RequestKind.ts"
 import type { Parts } from "../../../manage/server/NodeParts.ts"
+import type { Day } from "../../../metrics/ledger/UsageCalendar.ts"
 import { UsageLogService } from "./UsageLogService.ts"
-import type { Day, UsageRecord } from "./UsageRecord.ts"
+import type { UsageRecord } from "./UsageRecord.ts"
 
 export interface DayRange {
   readonly from: Day

@@ -47,6 +47,31 @@ describe("the page of devices", patient, () => {
     await ui.sees("User fleet", ui.details)
   })
 
+  it("ranks the devices by their traffic, exports it, and shows that of one device", async () => {
+    await thief.publishAsync("tracker/photo", "x".repeat(300_000), { qos: 1 })
+    await ui.press("Close", ui.details)
+    await ui.press("Traffic")
+    const ranks = (first: string) =>
+      eventually(
+        `${first} is first`,
+        async () => (await ui.region("Devices").locator("tbody td").allTextContents())[0] === first
+      )
+    await ranks("tracker")
+    const [head, ...rows] = (await ui.download("Export CSV")).trim().split(/\r?\n/)
+    assert.include(head, "bytes_in")
+    assert.match(rows.find((row) => row.includes("tracker")), /,tracker,,,300\d{3},\d+,2,0$/)
+    await ui.press("tracker")
+    await ui.press("Days", ui.details)
+    await ui.details.getByRole("row", { name: /\d{4}-\d\d-\d\d 293 KiB/ }).waitFor()
+    await ui.checkAccessibility("the traffic")
+    await ui.checkAccessibility("the traffic", { isNarrow: true })
+    await ui.press("Close", ui.details)
+    await ui.page.locator("[aria-sort=descending] button").click()
+    await ranks("(others)")
+    await ui.press("List")
+    await ui.press("meter-2")
+  })
+
   it("names and tags a device with the keyboard, and exports what the filter shows", async () => {
     await ui.details.getByRole("button", { name: "Edit" }).press("Enter")
     await ui.page.getByRole("dialog").waitFor()

@@ -1,7 +1,14 @@
 // Says to which day usage belongs. It follows a step of the system clock only when that has lasted for an hour, so a
 // short error moves nothing. While the system clock is unset, the broker's own clock gives the day.
-import type { SteadyClock } from "../../../base/otp/SteadyClock.ts"
-import { type Day, dayOf } from "./UsageRecord.ts"
+import type { SteadyClock } from "../../base/otp/SteadyClock.ts"
+
+/** A date in UTC, as in "2026-03-31". */
+export type Day = string
+
+export const dayOf = (systemTime: number): Day => new Date(systemTime).toISOString().slice(0, 10)
+
+export const isDay = (text: string): boolean =>
+  /^\d{4}-\d\d-\d\d$/.test(text) && !Number.isNaN(Date.parse(text)) && dayOf(Date.parse(text)) === text
 
 const trustMillis = 60 * 60_000
 
