@@ -27,6 +27,7 @@ import {
   pluginStateKind,
   receiptArchiveKind,
   receiptKind,
+  trafficKind,
   usageKind
 } from "../store/StoredState.ts"
 import { emptyStore } from "../store/transfer/emptyStore.ts"
@@ -97,16 +98,26 @@ const retire = Effect.fnUntraced(function* (engine: Engine, successor: Engine, l
   })
 })
 
+const ownKinds = [
+  deadLetterKind,
+  pluginStateKind,
+  lossKind,
+  alertRecordKind,
+  usageKind,
+  trafficKind,
+  receiptKind,
+  receiptArchiveKind
+]
+
 /**
  * Copies the records that no cluster moves or replicates: refused results of former message rules, the state of plugins,
- * losses, and the alerts, usage and receipts that no member has taken. The successor keeps its own value of a key. Returns how many other
- * values are dropped for that.
+ * losses, and the alerts, usage, traffic and receipts that no member has taken. The successor keeps its own value of a
+ * key. Returns how many other values are dropped for that.
  */
 const copyOwnRecords = Effect.fnUntraced(function* (engine: Engine, successor: Engine) {
   const changes = growingChanges()
   let dropped = 0
-  const kinds = [deadLetterKind, pluginStateKind, lossKind, alertRecordKind, usageKind, receiptKind, receiptArchiveKind]
-  for (const kind of kinds) {
+  for (const kind of ownKinds) {
     const present = new Map<string, Uint8Array>()
     yield* eachRecord(successor, kind, ({ key, value }) => present.set(key, value))
     yield* eachRecord(engine, kind, (record) => {

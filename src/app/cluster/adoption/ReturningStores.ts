@@ -60,7 +60,11 @@ export class ReturningStores {
     const isIn = membership.table.get(name)?.epoch === epoch && membership.present.includes(name)
     if (isIn || links.links.get(name)?.phase === "up" || version.heldBackBy.length > 0) return false
     if (this.lacksReplica(name, claim)) {
-      this.lacking.set(name, { store: claim.store, chosen: claim.chosen, holder: replicaOf(this.node, name)?.holder ?? "" })
+      this.lacking.set(name, {
+        store: claim.store,
+        chosen: claim.chosen,
+        holder: replicaOf(this.node, name)?.holder ?? ""
+      })
       this.onDue.emit(name)
       return this.isPatient(name, epoch)
     }
