@@ -37,7 +37,14 @@ const exceptions: Record<string, (run: Run, owed: Owed) => boolean> = {
   // It was still in the outbox of its publisher's node when the session ended, so it found no subscription.
   "on its way at the end": ({ history }, { endedAt, sent }) =>
     endedAt !== undefined && !history.rests.some((at) => at > sent.acknowledgedAt && at < endedAt),
-  // The same, after a commit that never counted: its node lost the disk before the replica had that commit.
+  // It was published and the clean start was asked for at the same time, so the session may have ended first.
+  "acknowledged during a clean start": (_, { clients, sent }) =>
+    clients.some(({ visits }) =>
+      visits.some(({ acceptedAt, askedAt, terms }) =>
+        terms.cleanStart && acceptedAt < Infinity && askedAt < sent.acknowledgedAt && sent.at < acceptedAt
+      )
+    ),
+  // It was on its way after a commit that never counted: its node lost the disk before the replica had that commit.
   "on its way after a lost commit": ({ history: { emptied, lost, rests } }, { commits }) =>
     commits?.length === 1 &&
     [...emptied, ...Array.from(lost, ([node, at]) => ({ node, at }))].some(({ at, node }) =>
