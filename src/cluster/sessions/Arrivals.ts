@@ -3,6 +3,7 @@
 // adopted without a client. Owned by Takeover. Invariants: each claim gets one response. The former holder gets a
 // confirmation only for data that is on disk here.
 import { invariant } from "../../base/std/invariant.ts"
+import { giveUpRows } from "../../broker/session/move/giveUpRows.ts"
 import { PageBudget, type Release } from "../../broker/session/move/PageBudget.ts"
 import type { SessionHead, SessionState } from "../../broker/session/move/RemoteSessions.ts"
 import { pageCost } from "../../broker/session/move/SessionReadout.ts"
@@ -207,6 +208,10 @@ export class Arrivals {
     return token < this.options.reconciler.records.get(clientId).endedBefore
   }
 
+  private isReplaced({ clientId, token }: MoveName): boolean {
+    return token < this.options.reconciler.records.get(clientId).token
+  }
+
   private expect(name: MoveName): Arrival {
     return this.moves.add({
       ...name,
@@ -283,8 +288,8 @@ export class Arrivals {
       })
     }
     const reply = (batch: number, through: number) => whenCommitted(journal, batch, () => post(() => grant(through)))
-    // A session that has ended needs no further page.
-    if (this.hasEnded(name.clientId, name.token)) return grant(Number.MAX_SAFE_INTEGER)
+    // The sender makes dead letters only of a session that a newer one has replaced. Other pages become them here.
+    if (this.hasEnded(name.clientId, name.token)) return grant(this.isReplaced(name) ? Number.MAX_SAFE_INTEGER : 0)
     const from = { node: name.peer, session }
     sessions.transfers.with(name.clientId, (found) => found === undefined ? reply(0, 0) : found.afterPages(from, reply))
   }
@@ -311,16 +316,21 @@ export class Arrivals {
       this.moves.progressed(move)
       move.room = "unasked"
     }
-    if (this.hasEnded(clientId, token)) return taken(0)
+    const former = move?.head?.row
+    // The session has ended in the meantime, so its late messages become dead letters like its other ones.
+    const giveUp = () => {
+      giveUpRows(sessions.services, former, this.isReplaced(name) ? "clean_start" : "session_expired", deliveries)
+      taken(former === undefined ? 0 : journal.barrier())
+    }
+    if (this.hasEnded(clientId, token)) return giveUp()
     const from = { node: peer, session }
     const pageOf = page !== undefined && move?.head ? { ...move.head, subscriptions: move.subscriptions } : undefined
     if (page !== undefined && pageOf === undefined) return this.refuse(name)
     const isSettled = !this.has(clientId)
     sessions.transfers.with(clientId, (found) => {
-      // If the session has ended in the meantime, its late messages are not needed.
       if (found === undefined) {
         const hasContent = deliveries.length > 0 || page !== undefined
-        return post(() => hasContent && hasMovedOn(clientId) ? this.refuse(name) : taken(0))
+        return post(() => hasContent && hasMovedOn(clientId) ? this.refuse(name) : giveUp())
       }
       if (pageOf !== undefined) {
         const state = { ...pageOf, deliveries, from, isPartial: page === "partial" }
@@ -331,7 +341,7 @@ export class Arrivals {
       if (isSettled && deliveries.length > 0 && !found.hasTaken(from)) {
         return post(() => this.refuse(name))
       }
-      found.arrive(from, deliveries, taken)
+      found.arrive(from, deliveries, former, taken)
       if (isSettled) found.release()
     })
   }

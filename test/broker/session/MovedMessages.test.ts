@@ -66,7 +66,7 @@ const setUp = () => {
     install,
     /** Comes from the other node after the session. */
     arrive: (payloads: ReadonlyArray<string>) =>
-      move.arrive({ node: "other", session: 1 }, payloads.map(row) as never, () => {}),
+      move.arrive({ node: "other", session: 1 }, payloads.map(row) as never, undefined, () => {}),
     /** Comes from the router of this node. */
     deliver: (payload: string) => {
       const [message, route] = [messageOf(payload), Route.of(session, subscription("t"), undefined)]
@@ -146,11 +146,11 @@ describe("MovedMessages", () => {
     }
     const copy = { from: { node: "other", session: 1 }, subscriptions: [], taken: [], deliveries: [] }
     deliver("1")
-    move.merge(copy as never, () => {})
+    move.merge(copy as never, undefined, () => {})
     deliver("2")
     session.awaitsConnack = false
     const got = turn()
-    move.arrive(copy.from, [row(1), row(2)] as never, () => {})
+    move.arrive(copy.from, [row(1), row(2)] as never, undefined, () => {})
     move.release()
     assert.deepStrictEqual([...got, ...turn()], ["1", "2"])
   })

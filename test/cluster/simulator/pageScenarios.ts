@@ -135,6 +135,19 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
   },
   "a clean start at each page of a long queue leaves dead letters": startCleanAtEachPage(false),
   "a clean start at each page leaves dead letters while the sender is down": startCleanAtEachPage(true),
+  "a session that expires while its long queue moves leaves dead letters": async (stage) => {
+    const { a, b, world } = stage
+    const { assertRecoverable, client, fill } = await begin(stage)
+    await fill(200)
+    slowDown(stage, 100)
+    client.terms = { ...client.terms, expirySeconds: 1 }
+    client.connect("b")
+    await untilPage(stage, b, 2)
+    client.leave("disconnect")
+    await world.advance(30_000)
+    assert.deepEqual([a, b].map(({ broker }) => broker.sessions.get("sub0")), [undefined, undefined])
+    assertRecoverable()
+  },
   "the sender of a long queue crashes at each page": crashAtEachPage("sender"),
   "the receiver of a long queue crashes at each page": crashAtEachPage("receiver"),
   "the sender of a long queue is down for longer than the session's expiry": async (stage) => {

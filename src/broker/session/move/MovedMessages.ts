@@ -14,7 +14,6 @@ import { messageOf } from "../../../store/storedMessage.ts"
 import type { MessageId } from "../../router/RemoteRoutes.ts"
 import { Route } from "../../router/Route.ts"
 import { moveIncomplete, sessionLost } from "../alerts.ts"
-import { addresseeOf, giveUp } from "../giveUp.ts"
 import { costOf } from "../outgoing/MemoryHolder.ts"
 import { reportDrops, unwantedEnd } from "../reportDrops.ts"
 import type { SessionServices } from "../SessionServices.ts"
@@ -22,6 +21,7 @@ import type { SessionView } from "../SessionView.ts"
 import { CopiesOfPage, RoutedCopies } from "./Copies.ts"
 import { type DedupState, DedupWindow } from "./DedupWindow.ts"
 import { arrivalOf, idOfRow, keyOf, mayHaveName, nameOfExchange, newName, renamed } from "./deliveryIds.ts"
+import { giveUpRows } from "./giveUpRows.ts"
 import type { SessionState } from "./RemoteSessions.ts"
 import { SameMessages } from "./SameMessages.ts"
 import {
@@ -318,8 +318,13 @@ export class MovedMessages {
    * Takes the messages that reached the other node after the client had left it. `done` gets the batch of the store
    * that has these messages.
    */
-  arrive(from: TakenFrom, rows: ReadonlyArray<StoredDelivery>, done: (batch: number) => void): void {
-    if (this.defers(() => this.arrive(from, rows, done))) return
+  arrive(
+    from: TakenFrom,
+    rows: ReadonlyArray<StoredDelivery>,
+    former: SessionState["row"] | undefined,
+    done: (batch: number) => void
+  ): void {
+    if (this.defers(() => this.arrive(from, rows, former, done))) return
     const { isFinished, move: { startedClean } } = this.session
     if (!isFinished && !startedClean && !this.refusesAll && rows.length > 0) {
       const came = this.came ??= new SameMessages()
@@ -330,7 +335,10 @@ export class MovedMessages {
       this.note({ from, deliveries: rows, taken: [] }, false)
       // Without a window, the positions of the rows tell which of them the router has still to bring.
       if (this.dedup === null) this.see([...this.seen ?? [], ...rows.flatMap((row) => idOfRow(row) ?? [])])
-    } else this.giveUpAll(rows, this.refusesAll ? "denied" : "session_ended")
+    } else if (rows.length > 0) {
+      this.giveUpAll(rows, this.refusesAll ? "denied" : "session_ended", former)
+      this.pageIn = this.services.journal.barrier()
+    }
     done(this.came === null ? this.pageIn : this.services.journal.barrier())
   }
 
@@ -401,15 +409,8 @@ export class MovedMessages {
    */
   giveUpAll(rows: ReadonlyArray<StoredDelivery>, loss: "denied" | "session_ended", former?: SessionState["row"]): void {
     const { services, session } = this
-    const addressee = former && session.isOfClient && addresseeOf(former)
-    const reason = loss === "denied" ? "session_conflict" : "clean_start"
-    for (const row of rows) {
-      const message = messageOf(row.stored, services.topics)
-      trackRefusal(services.observers, session, message, row, loss)
-      if (!addressee || row.state === DeliveryState.AwaitingPubcomp) continue
-      // A broken move may have left a copy with another session.
-      giveUp(services, addressee, reason, { ...row, message, isDoubtful: row.qos === 2 })
-    }
+    for (const row of rows) trackRefusal(services.observers, session, messageOf(row.stored, services.topics), row, loss)
+    giveUpRows(services, former, loss === "denied" ? "session_conflict" : "clean_start", rows)
   }
 
   private leavePagesOnDisk(): void {
