@@ -82,6 +82,7 @@ const readsOwnJson = [
   "access/keys/ApiKey.ts",
   "access/rules/RuleDatabase.ts",
   "access/users/User.ts",
+  "features/receipts/archive/Archive.ts",
   "features/receipts/StoredReceipts.ts",
   "features/sso/PersonLogins.ts",
   "store/RecordKind.ts",

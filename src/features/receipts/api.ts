@@ -14,6 +14,7 @@ import {
   TooFast
 } from "../../manage/messages/api.ts"
 import { pageFields, pageQuery, paging, tenantQuery } from "../../manage/pages.ts"
+import { Forbidden } from "../../manage/Principal.ts"
 import { maxWaitSeconds } from "./maxWaitSeconds.ts"
 import { outcomes, statuses } from "./outcomeNames.ts"
 
@@ -204,7 +205,7 @@ export const ReceiptsApi = group("receipts", {
       `Deletes the message from their queues. ${bySender} The status is 202 if a receiver still waits, because the message is in flight to it, or its node is absent.`,
     ...aboutChange
   })),
-  HttpApiEndpoint.post("resend", "/:id/resend", change).pipe(declared({
+  HttpApiEndpoint.post("resend", "/:id/resend", { ...change, error: [...change.error, Forbidden] }).pipe(declared({
     summary: "Send a message again to the receivers that have lost it",
     description:
       `The same receipt follows it, and its expiry begins again. ${bySender} The status is 202 if a receiver is left out, as one that is no longer subscribed.`,

@@ -142,7 +142,7 @@ export const adoptionScenarios: Record<string, (stage: Stage) => Promise<void>> 
   },
 
   "a successor that is cut off while it waits for the adoption serves no client": async (stage) => {
-    const { a, b, c, network, world } = stage
+    const { b, c, network, world } = stage
     const { client, payloads } = await loseC(stage)
     const [directory, old] = [c.salvageDisks(), c.disk]
     old.slowness = 300

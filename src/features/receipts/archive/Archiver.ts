@@ -5,11 +5,25 @@ import { Effect } from "effect"
 import { inSlices, type Work } from "../../../base/otp/inSlices.ts"
 import { getOrInsert, increment } from "../../../base/std/collections.ts"
 import { errorMessage } from "../../../base/std/errors.ts"
+import type { Parts } from "../../../manage/server/NodeParts.ts"
 import { upkeepFailed } from "../../../metrics/generalAlerts.ts"
 import { type Archived, maxListed, type Receipt } from "../Receipt.ts"
-import type { Receipts, ReceiptsNeeds } from "../Receipts.ts"
-import type { Change, Receiver } from "../Receiver.ts"
-import { bucketOf, receiversPerBucket } from "./Archive.ts"
+import type { Change, HolderId, Receiver } from "../Receiver.ts"
+import { type Archive, bucketOf, receiversPerBucket } from "./Archive.ts"
+
+type Needs = Parts<"journal" | "log" | "scheduler">
+
+/** The receipts of a node, as the archiver sees them. Receipts.ts implements it. */
+interface Receipts {
+  readonly all: ReadonlyMap<string, Receipt>
+  readonly archive: Archive
+  apply(receipt: Receipt, receiver: Receiver, holder: HolderId, change: Change, row: Receiver): void
+  review(receipt: Receipt): void
+  reviewSoon(receipt: Receipt): void
+  setUnchecked(receipt: Receipt, receiver: Receiver, mayBeArchived: boolean): void
+  shorten(receipt: Receipt, stays: (receiver: Receiver) => boolean): void
+  touch(receipt: Receipt): void
+}
 
 function* inBuckets(archived: Archived, receivers: ReadonlyArray<Receiver>, isWanted: (one: Receiver) => boolean): Work<
   ReadonlyMap<number, ReadonlyArray<Receiver>>
@@ -24,10 +38,10 @@ function* inBuckets(archived: Archived, receivers: ReadonlyArray<Receiver>, isWa
 
 export class Archiver {
   private readonly receipts: Receipts
-  private readonly node: ReceiptsNeeds
+  private readonly node: Needs
   private readonly busy = new Set<Receipt>()
 
-  constructor(receipts: Receipts, node: ReceiptsNeeds) {
+  constructor(receipts: Receipts, node: Needs) {
     this.receipts = receipts
     this.node = node
   }
