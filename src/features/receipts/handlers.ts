@@ -25,7 +25,8 @@ import {
   type Query,
   questionOf
 } from "./publishWithReceipts.ts"
-import { askAll, askHome, type QuestionKind, questions } from "./questions.ts"
+import { askAll, askHome, type QuestionKind } from "./QuestionKind.ts"
+import { questions } from "./questions.ts"
 import { awaitChanges, awaitOutcome, circumstancesOf, type Question, seesNames } from "./readReceipt.ts"
 import { receiptsOn } from "./ReceiptsService.ts"
 import { statusTexts } from "./texts.ts"

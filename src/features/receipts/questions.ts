@@ -1,45 +1,23 @@
-// The questions about receipts that any node can ask, and their way to the nodes that have the answer.
-// A question about one receipt goes to the members in turn, until its home responds.
-import { type RequestKind, requestKind } from "../../cluster/requests/RequestKind.ts"
+// The questions about receipts that any node can ask.
 import type { ClusteredNode } from "../../manage/cluster/ClusteredNode.ts"
+import { copyQuestions } from "./copyQuestions.ts"
 import { listReceipts } from "./listReceipts.ts"
 import { listReceivers } from "./listReceivers.ts"
+import { question, type QuestionKind } from "./QuestionKind.ts"
 import { type Question, readReceipt } from "./readReceipt.ts"
 import type { NodeReceipts } from "./ReceiptsService.ts"
 import type { DenialQuestion } from "./replies/Denials.ts"
 
-export interface QuestionKind<Asked, Answer> {
-  readonly kind: RequestKind<Asked, Answer | null>
-  /** Undefined: this node is not the home. */
-  readonly answer: (here: NodeReceipts, asked: Asked, signal?: AbortSignal) => Promise<Answer | undefined>
-}
-
-const question = <Asked, Answer>(
-  name: string,
-  limitMillis: number,
-  answer: QuestionKind<Asked, Answer>["answer"]
-): QuestionKind<Asked, Answer> => ({
-  kind: requestKind(name, { limitMillis, maxDelayMillis: 0, maxOpen: 65_536, maxForPeer: 65_536 }),
-  answer
-})
-
-type Changes = typeof import("./changeReceipt.ts")
-
-/** The code that walks queues is loaded with its first use. */
-const change = <Asked, Answer>(
-  name: string,
-  limitMillis: number,
-  of: (all: Changes) => QuestionKind<Asked, Answer>["answer"]
-) => question<Asked, Answer>(name, limitMillis, async (...all) => of(await import("./changeReceipt.ts"))(...all))
+const changes = () => import("./changeReceipt.ts")
 
 export const questions = {
   read: question("receipt", 3_000, readReceipt),
   list: question("receipt list", 15_000, listReceipts),
   receivers: question("receipt receivers", 15_000, listReceivers),
-  cancel: change("cancel receipt", 55_000, ({ cancel }) => cancel),
-  resend: change("resend receipt", 55_000, ({ resend }) => resend),
-  cancelCopies: change("cancel copies", 45_000, ({ cancelCopies }) => cancelCopies),
-  resendCopies: change("resend copies", 5_000, ({ resendCopies }) => resendCopies),
+  // The code that walks queues is loaded with its first use.
+  cancel: question("cancel receipt", 55_000, async (here, asked: Question) => (await changes()).cancel(here, asked)),
+  resend: question("resend receipt", 55_000, async (here, asked: Question) => (await changes()).resend(here, asked)),
+  ...copyQuestions,
   denial: question("denied reply", 1_000, async ({ denials }, asked: DenialQuestion) => denials.find(asked))
 }
 
@@ -47,41 +25,4 @@ export const serveQuestions = (here: NodeReceipts, { requests }: ClusteredNode):
   const serve = <Asked, Answer>({ answer, kind }: QuestionKind<Asked, Answer>) =>
     requests.serve(kind, async (asked, { signal }) => await answer(here, asked, signal) ?? null)
   for (const one of Object.values<object>(questions)) serve(one as QuestionKind<unknown, unknown>)
-}
-
-/** Without an answer, `missing` has the absent members that may be the home. */
-export const askHome = async <Asked extends Question, Answer>(
-  here: NodeReceipts,
-  { answer, kind }: QuestionKind<Asked, Answer>,
-  asked: Asked,
-  signal?: AbortSignal
-): Promise<{ readonly answer: Answer } | { readonly missing: ReadonlyArray<string> }> => {
-  const [own, { sync }] = [await answer(here, asked, signal), here]
-  if (own !== undefined) return { answer: own }
-  if (sync === undefined) return { missing: [] }
-  const missing: Array<string> = []
-  const options = { limitMillis: asked.waitMillis + kind.limitMillis, ...signal && { signal } }
-  for (const peer of sync.candidates(asked.id)) {
-    const result = await sync.cluster.requests.ask(kind, peer, asked, options)
-    if ("response" in result && result.response !== null) return { answer: result.response }
-    if ("error" in result && result.error !== "unsupported") missing.push(peer)
-  }
-  return { missing }
-}
-
-/** Asks this node and the other members at once. */
-export const askAll = async <Asked, Answer>(
-  here: NodeReceipts,
-  { answer, kind }: QuestionKind<Asked, Answer>,
-  asked: Asked,
-  peers: Iterable<string> = here.sync?.members ?? []
-) => {
-  const missing: Array<{ readonly node: string; readonly reason: string }> = []
-  const ask = async (node: string) => {
-    const result = await here.sync?.cluster.requests.ask(kind, node, asked)
-    if (result !== undefined && "error" in result) missing.push({ node, reason: result.reason })
-    return result !== undefined && "response" in result ? result.response : undefined
-  }
-  const all = await Promise.all([answer(here, asked), ...Array.from(peers, ask)])
-  return { answers: all.filter((one) => one !== undefined && one !== null), missing }
 }

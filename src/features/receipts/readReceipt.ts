@@ -2,6 +2,7 @@
 import type { PrincipalRole } from "../../manage/Principal.ts"
 import { tenantOfOwner } from "../../metrics/ledger/Owner.ts"
 import { whenCommittedOrStalled } from "../../store/whenCommitted.ts"
+import { absentAmong } from "./absentAmong.ts"
 import type { ReceiptView } from "./api.ts"
 import { maxListed, type Receipt } from "./Receipt.ts"
 import type { Receipts, ReceiptsNeeds } from "./Receipts.ts"
@@ -34,13 +35,6 @@ export const circumstancesOf = (
     toSystemTime: (time) => scheduler.clock.toSystemTime(time)
   }
 }
-
-/** The times at which these clients have left this node. */
-export const absentAmong = ({ sessions }: ReceiptsNeeds, names: ReadonlyArray<string>): Array<[string, number]> =>
-  names.flatMap((name) => {
-    const session = sessions.get(name)
-    return session?.connected === false && session.kind !== "rule" ? [[name, session.leftAt]] : []
-  })
 
 export const mayRead = ({ owner, request }: Receipt, { name, role, tenant }: Question["principal"]): boolean =>
   request !== undefined &&
