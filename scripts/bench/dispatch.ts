@@ -146,6 +146,13 @@ const benchmarks = new Map(Object.entries<Benchmark>({
     command: ["scripts/bench/receipts.ts"],
     defaults: onExecutable
   },
+  "receipt-calls": {
+    does: "time the calls about a receipt with many receivers, into docs/reference/benchmarks.md",
+    variables: "RECEIVERS=1000,100000",
+    needs: "executable",
+    command: ["scripts/bench/receiptCalls.ts"],
+    defaults: onExecutable
+  },
   failures: {
     does: "measure how long clients wait when a node fails, into docs/reference/benchmarks.md",
     variables: "SESSIONS=10000; ONLY=storm BASE=/path/to/emqttd",
