@@ -26,11 +26,15 @@ export class Census {
     else if (sign > 0 || !this.finishing.delete(receiver)) this.groupOf(receiver).size += sign
   }
 
-  *groups(committed: number): Iterable<readonly [Receiver, number]> {
+  noteCommit(committed: number): void {
     for (const receiver of this.finishing) {
-      if (receiver.batch > committed) yield [receiver, 1]
-      else if (this.finishing.delete(receiver)) this.groupOf(receiver).size++
+      if (receiver.batch <= committed && this.finishing.delete(receiver)) this.groupOf(receiver).size++
     }
+  }
+
+  *groups(committed: number): Iterable<readonly [Receiver, number]> {
+    this.noteCommit(committed)
+    for (const receiver of this.finishing) yield [receiver, 1]
     for (const { sample, size } of this.byKey.values()) if (size > 0) yield [sample, size]
   }
 

@@ -29,8 +29,11 @@ const interimMillis = 1_000
 const final = "final"
 
 /** The digests are in the store. So an outcome that is added later counts only if a receiver has it. */
-const digestOf = ({ counts: { cancelled, replaced, ...first }, is_final }: ReceiptView): string =>
-  (is_final ? final : "") + [...Object.values(first), ...cancelled + replaced > 0 ? [cancelled, replaced] : []].join()
+const digestOf = ({ counts, is_final }: ReceiptView): string => {
+  const { acknowledged, cancelled, in_flight, lost, queued, replaced, sent, unknown } = counts
+  const later = cancelled + replaced > 0 ? `,${cancelled},${replaced}` : ""
+  return `${is_final ? final : ""}${acknowledged},${sent},${in_flight},${queued},${lost},${unknown}${later}`
+}
 
 /** The outcome messages of one requester. It exists while they wait for access rules or plugins. */
 interface Line {
@@ -137,8 +140,9 @@ export class Outcomes implements Task {
       this.recordTold(receipt, digest)
       return true
     }
-    const key = JSON.stringify([sessionId, request.owner, request.by])
-    const line = this.lines.get(key) ?? this.lineOf(requester)
+    // Most outcome messages find no line, and wait in none.
+    const keyOf = () => JSON.stringify([sessionId, request.owner, request.by])
+    const line = (this.lines.size > 0 ? this.lines.get(keyOf()) : undefined) ?? this.lineOf(requester)
     const correlationData = request.correlationData === undefined
       ? undefined
       : Buffer.from(request.correlationData, "base64")
@@ -158,14 +162,14 @@ export class Outcomes implements Task {
       // Nobody waits for the commit of this message.
       result.wait.pace(journal)
       this.inLine.delete(receipt)
-      if (line.queue.size === 0) this.lines.delete(key)
+      if (line.queue.size === 0 && this.lines.size > 0) this.lines.delete(keyOf())
       if (result.denied?.sourceFailed === true) return
       if (result.reasonCode >= 0x80) this.reportRefusal(message, mountpoint, result)
       else if (subject.tenant !== undefined) ledger.traffic.received(subject.tenant, message.payloadLength, bytes)
       receipt.telling = digest
       result.wait.afterOtherNodes(() => this.recordTold(receipt, digest))
     })
-    if (line.queue.size > 0) this.lines.set(key, line)
+    if (line.queue.size > 0) this.lines.set(keyOf(), line)
     return (receipt.telling ?? receipt.told) === digest || this.postpone(receipt)
   }
 

@@ -84,7 +84,7 @@ export class Receipt {
   timer: Timer<Timed> | undefined = undefined
   timerAt = Infinity
   private byName: Map<string, Receiver> | undefined = undefined
-  /** Only a long list that has a reader gets these two. */
+  /** Only a long list has these two. The first has the receivers whose shown name is not their name. */
   private byShownName: Map<string, Array<Receiver>> | undefined = undefined
   private census: Census | undefined = undefined
 
@@ -119,16 +119,16 @@ export class Receipt {
 
   /** The name "" finds the other nodes and the plugin, which stand for any receiver. */
   named(shownName: string): ReadonlyArray<Receiver> {
-    const { receivers } = this
-    if (receivers.length <= 2 * maxListed) return receivers.filter((one) => keyOf(one) === shownName)
-    return (this.byShownName ??= Map.groupBy(receivers, keyOf)).get(shownName) ?? []
+    const { byShownName, receivers } = this
+    const found = byShownName === undefined
+      ? receivers
+      : [this.find(shownName) ?? [], byShownName.get(shownName) ?? []].flat()
+    return found.filter((one) => keyOf(one) === shownName)
   }
 
   /** Returns receivers, each with the number of those that are like it. Its time does not grow with a long list. */
   groups(committed: number): Iterable<readonly [Receiver, number]> {
-    const { receivers } = this
-    if (receivers.length <= 2 * maxListed) return receivers.map((one) => [one, 1] as const)
-    return (this.census ??= new Census(receivers)).groups(committed)
+    return this.census?.groups(committed) ?? this.receivers.map((one) => [one, 1] as const)
   }
 
   add(receiver: Receiver): void {
@@ -136,8 +136,23 @@ export class Receipt {
     if (receiver.index === 0) this.receivers = [receiver]
     else this.receivers.push(receiver)
     this.byName?.set(receiver.name, receiver)
-    if (this.byShownName !== undefined) getOrInsert(this.byShownName, keyOf(receiver), () => []).push(receiver)
+    this.addShownName(receiver)
     this.count(receiver, 1)
+    this.indexIfLong()
+  }
+
+  /** The indexes grow with the list, because making them for its first reader would hold up all clients. */
+  private indexIfLong(): void {
+    if (this.census !== undefined || this.receivers.length <= 2 * maxListed) return
+    this.census = new Census(this.receivers)
+    this.byShownName = new Map()
+    for (const receiver of this.receivers) this.addShownName(receiver)
+  }
+
+  private addShownName(receiver: Receiver): void {
+    if (this.byShownName === undefined) return
+    const key = keyOf(receiver)
+    if (key !== receiver.name) getOrInsert(this.byShownName, key, () => []).push(receiver)
   }
 
   /** Call it with -1 before a change of the receiver, and with 1 after it. */
@@ -148,6 +163,10 @@ export class Receipt {
     else if (receiver.isLost) this.lost += sign
     if (mayBeArchived) this.unchecked += sign
     this.census?.count(receiver, sign)
+  }
+
+  noteCommit(committed: number): void {
+    this.census?.noteCommit(committed)
   }
 
   noteArrival({ at, success }: Receiver): void {
@@ -166,6 +185,7 @@ export class Receipt {
     this.byName = this.byShownName = this.census = undefined
     this.receivers = this.receivers.filter((one) => stays(one) || void this.count(one, -1))
     this.receivers.forEach((one, index) => one.index = index)
+    this.indexIfLong()
   }
 }
 

@@ -392,6 +392,7 @@ export class Receipts implements Task, Timed {
 
   private settle(receipt: Receipt): void {
     if (!this.node.journal.enabled) this.keepCommand(receipt)
+    receipt.noteCommit(this.node.journal.committed)
     if (receipt.underWay > 0) this.giveUpUnreported(receipt)
     const isFinal = this.isFinal(receipt)
     if (receipt.batch > this.node.journal.committed) this.review(receipt)
