@@ -64,8 +64,13 @@ export interface DeadLetterKeeper {
   adopt(queue: DeadLetterQueue): void
   /** Records a copy of the delivery in the open batch. */
   add(addressee: Addressee, reason: GiveUpReason, delivery: GivenUp): void
-  /** Has the time of the newest message that a session has sent on a topic of `queue.latest_only`, or -Infinity. */
-  readonly sent: { newestAt(sessionId: string, topic: string): number }
+  /** What the sessions of this node have sent on the topics of `queue.latest_only`. */
+  readonly sent: {
+    /** The time of the newest message, or -Infinity. */
+    newestAt(sessionId: string, topic: string): number
+    /** False if `newestAt` may lack a newer message of this topic. */
+    knowsAllAfter(message: Message): boolean
+  }
 }
 
 export interface GiveUpServices {

@@ -26,15 +26,25 @@ import type { SessionServices } from "./SessionServices.ts"
 /**
  * "no_session": this node has no persistent session or group of the receiver. "busy": its queue is half full, or its
  * session is moving or being checked. Then the later deliveries are busy too, so that they keep their order.
- * "replaced": the topic is one of `queue.latest_only`, and the receiver has a newer message.
+ * "replaced": the topic is one of `queue.latest_only`, and the receiver has a newer message. "in_doubt": it may have one.
  */
-export type Redelivery = "queued" | "no_session" | "other_user" | "denied" | "qos_0" | "expired" | "replaced" | "busy"
+export type Redelivery =
+  | "queued"
+  | "no_session"
+  | "other_user"
+  | "denied"
+  | "qos_0"
+  | "expired"
+  | "replaced"
+  | "in_doubt"
+  | "busy"
 
 export interface RedeliveryRequest {
   readonly addressee: Addressee
   readonly rows: ReadonlyArray<StoredDelivery>
   /** Changes nothing, and does not ask for room. */
   readonly isDryRun: boolean
+  readonly acceptsDoubt: boolean
 }
 
 /** A client with more subscriptions gets a delivery without the identifier of a new subscription. */
@@ -64,10 +74,10 @@ const sessionOf = (sessions: Sessions, { isGroup, receiver }: Addressee): Sessio
 const queueAll = (
   { services }: Sessions,
   session: Session | undefined,
-  { addressee, isDryRun, rows }: RedeliveryRequest
+  { acceptsDoubt, addressee, isDryRun, rows }: RedeliveryRequest
 ): ReadonlyArray<Redelivery> => {
   const { isGroup, receiver } = addressee
-  const findNewer = newerFinder(services, isDryRun)
+  const findNewer = newerFinder(services, isDryRun, acceptsDoubt)
   const toSession = session === undefined
     ? "no_session"
     : obstacleOf(session, addressee) ?? taker(session, isDryRun, findNewer)
@@ -102,9 +112,9 @@ const placesOf = ({ members, subQueues }: GroupQueue): Places => ({
 })
 
 /** Returns the function that keeps a delivery from following a newer message on a topic of `queue.latest_only`. */
-const newerFinder = ({ deadLetters, settings }: SessionServices, isDryRun: boolean) => {
+const newerFinder = ({ cluster, deadLetters, settings }: SessionServices, isDryRun: boolean, acceptsDoubt: boolean) => {
   const resentTopics = new Set<string>()
-  return (message: Message, route: Route, places: () => Places): "replaced" | "busy" | undefined => {
+  return (message: Message, route: Route, places: () => Places): Redelivery | undefined => {
     const { receivedAt, topic } = message
     if (!isLatestOnly(settings.queue.latestOnly, topic)) return undefined
     const { clients, queues } = places()
@@ -117,6 +127,8 @@ const newerFinder = ({ deadLetters, settings }: SessionServices, isDryRun: boole
     if (clients.some(({ clientId }) => sent !== undefined && sent.newestAt(clientId, topic) > receivedAt)) {
       return "replaced"
     }
+    // In a cluster, the receiver may have got one on another node.
+    if (!acceptsDoubt && (cluster.reconciler !== null || sent?.knowsAllAfter(message) !== true)) return "in_doubt"
     resentTopics.add(topic)
     return undefined
   }

@@ -141,7 +141,7 @@ export const DeadLettersApi = group("deadLetters", {
     declared({
       summary: "Send dead letters again",
       description:
-        `Queues the letters for the receiver and user that have missed them, behind newer messages. stayed counts those that cannot be sent. A letter with QoS 2 that may have arrived needs in_doubt=true. With is_busy, wait a moment before the next request. dry_run=true only counts. ${aboutSelection}`,
+        `Queues the letters for the receiver and user that have missed them, behind newer messages. stayed counts those that cannot be sent. A letter with QoS 2 that may have arrived needs in_doubt=true, and so does one that may follow a newer message on a topic of queue.latest_only. With is_busy, wait a moment before the next request. dry_run=true only counts. ${aboutSelection}`,
       forTenants,
       isListOfCluster: true,
       combining: holder

@@ -140,7 +140,10 @@ const resend = Command.make(
   "resend",
   {
     ...selectionFlags,
-    isDoubtAccepted: switchFlag("in-doubt", "Also send the messages with QoS 2 that may have arrived already"),
+    isDoubtAccepted: switchFlag(
+      "in-doubt",
+      "Also send the messages with QoS 2 that may have arrived already, and those that may follow a newer value"
+    ),
     ...previewFlags
   },
   Effect.fnUntraced(function* ({ filter, id, isDoubtAccepted, messages, ...flags }) {

@@ -216,8 +216,9 @@ const sendAgain = Effect.fnUntraced(function* (found: Found, query: ResendQuery)
     maxMillis,
     take: Effect.fnUntraced(function* (all, part) {
       const chosen = all.filter((letter) => select(letter) !== undefined)
-      const page = query.in_doubt === "true" ? chosen : chosen.filter((letter) => !isDoubtful(letter))
-      const outcomes = yield* resend(service, node, { page, part, isDryRun })
+      const acceptsDoubt = query.in_doubt === "true"
+      const page = acceptsDoubt ? chosen : chosen.filter((letter) => !isDoubtful(letter))
+      const outcomes = yield* resend(service, node, { page, part, isDryRun, acceptsDoubt })
       for (const letter of chosen) {
         const outcome = outcomes.get(letter) ?? "in_doubt"
         if (outcome === "busy") {

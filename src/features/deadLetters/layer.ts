@@ -47,7 +47,12 @@ const deleteLeaked = (node: Parts<"leaks" | "log" | "scheduler">, letters: DeadL
 
 const watchSentValues = Effect.fnUntraced(function* ({ node, sent }: DeadLetters) {
   const setObserver = yield* observerPlace
-  const follow = ({ queue }: Settings) => setObserver(queue.latestOnly.length > 0 ? sent : null)
+  let filters = ""
+  const follow = ({ queue: { latestOnly } }: Settings) => {
+    if (filters !== latestOnly.join("\0")) sent.watchedSince = node.scheduler.refresh()
+    filters = latestOnly.join("\0")
+    setObserver(latestOnly.length > 0 ? sent : null)
+  }
   follow(node.currentSettings)
   yield* addHooks({ apply: (settings) => Effect.sync(() => follow(settings)) })
 })

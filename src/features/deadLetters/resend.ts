@@ -2,7 +2,7 @@
 // Invariants: a letter is deleted only in or after the batch that queues it. On this node that is the same batch. Before a
 // letter with QoS 2 goes to another node, the store marks it as sent, so that no crash can make it arrive twice unasked.
 import { Effect } from "effect"
-import { redeliver, type Redelivery } from "../../broker/session/redeliver.ts"
+import { redeliver, type Redelivery, type RedeliveryRequest } from "../../broker/session/redeliver.ts"
 import { refuse } from "../../manage/errors.ts"
 import type { Parts } from "../../manage/server/NodeParts.ts"
 import { DurableDelivery } from "../../store/DurableDelivery.ts"
@@ -32,12 +32,17 @@ export const markAsSent = Effect.fnUntraced(function* (letters: DeadLetters, pag
   return (stayed: Iterable<Letter>) => mark(stayed, false)
 })
 
+interface Resend extends Pick<RedeliveryRequest, "acceptsDoubt" | "isDryRun"> {
+  readonly page: ReadonlyArray<Letter>
+  readonly part: Part
+}
+
 /** Returns the outcome of each letter of the page. */
 export const resend = Effect.fnUntraced(
   function* (
     { letters, others }: DeadLettersService["Service"],
     { sessions }: Parts<"sessions">,
-    { isDryRun, page, part }: { readonly page: ReadonlyArray<Letter>; readonly part: Part; readonly isDryRun: boolean }
+    { acceptsDoubt, isDryRun, page, part }: Resend
   ) {
     const { addressee } = part.entry
     const outcomes = new Map<Letter, Redelivery>()
@@ -48,7 +53,7 @@ export const resend = Effect.fnUntraced(
       letters.node.counters.dead_letters_resent_total += queued.length
     }
     yield* Effect.callback<void>((resume) =>
-      redeliver(sessions, { addressee, rows: page, isDryRun }, (results) => {
+      redeliver(sessions, { addressee, rows: page, isDryRun, acceptsDoubt }, (results) => {
         settle(page, results)
         resume(Effect.void)
       })
@@ -58,7 +63,7 @@ export const resend = Effect.fnUntraced(
     if (others === undefined) return outcomes
     const unplaced = () => page.filter((row) => outcomes.get(row) === "no_session")
     const ask = (node: string, rows: ReadonlyArray<Letter>, isDryRun: boolean) =>
-      others.redeliver(node, { addressee, rows, isDryRun })
+      others.redeliver(node, { addressee, rows, isDryRun, acceptsDoubt })
     // Only a node that has the session gets the page, so the silence of another one leaves no letter in doubt.
     const probe = unplaced().slice(0, 1)
     const found = yield* Effect.forEach(probe.length === 0 ? [] : others.names(), (node) =>

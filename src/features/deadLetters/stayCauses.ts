@@ -19,6 +19,6 @@ export const stayTexts: Readonly<Record<StayCause, string>> = {
   qos_0: "the receiver now subscribes with QoS 0",
   expired: "the Message Expiry Interval or the max_age of the bridge has passed",
   replaced: "the receiver has a newer message of the topic, and queue.latest_only keeps only the latest",
-  in_doubt: "the receiver may have got a message with QoS 2 already",
+  in_doubt: "the receiver may have got a message with QoS 2 already, or a newer one on a topic of queue.latest_only",
   not_taken: "the message rule is not running, or the Kafka source has not kept the record or cannot publish it"
 }

@@ -1,5 +1,6 @@
 // A resent dead letter never follows a newer message on a topic of `queue.latest_only`.
 import { expect, it } from "vitest"
+import { SentValues } from "../../../src/features/deadLetters/SentValues.ts"
 import { adminCall } from "../../support/adminCall.ts"
 import { jumpClock } from "../../support/jumpClock.ts"
 import { list, missByCleanStart, payloadsOf, publishAll, receiver, resend, start, take } from "./support.ts"
@@ -60,3 +61,22 @@ it.each([["a session", "t/#"], ["a group", "$share/g/t/#"]])(
     expect(await resend(node, id)).toEqual({ resent: 0, replaced: 1 })
   }
 )
+
+it("a letter is in doubt if the receiver may have got a newer message before the broker has watched", async () => {
+  const node = await start()
+  const { id } = await missByCleanStart(node, ["old"])
+  jumpClock(node.broker, 1_000)
+  const client = await receiver(node, { filter: null })
+  await publishAll(node, ["new"])
+  expect(await take(client, 1)).toEqual(["new"])
+  await adminCall(node, "PATCH", "/api/v1/config", { set: { "queue.latest_only": ["t/#"] } })
+  expect(await resend(node, id)).toEqual({ resent: 0, in_doubt: 1 })
+  expect(await resend(node, id, "in_doubt=true")).toEqual({ resent: 1 })
+})
+
+it("a forgotten value leaves the older letters of its tenant in doubt, and no others", () => {
+  const sent = new SentValues({ currentSettings: { queue: { latestOnly: ["#"] } } }, 2)
+  for (const receivedAt of [10, 20, 30]) sent.delivered(`room-${receivedAt}`, { topic: "t/1", receivedAt })
+  const asked = [["t/1", 9], ["t/1", 10], ["tenants/acme/t/1", 9]]
+  expect(asked.map(([topic, receivedAt]) => sent.knowsAllAfter({ topic, receivedAt }))).toEqual([false, true, true])
+})

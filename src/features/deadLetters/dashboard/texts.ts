@@ -51,7 +51,7 @@ export const letterTexts = {
   },
   resend: { verb: "Resend", title: "Resend these dead letters?" },
   wouldResend: (messages: number) => `The broker will resend ${counted(messages, "message")}.`,
-  acceptDoubt: "Also resend the messages in doubt, which may then arrive twice",
+  acceptDoubt: "Also resend the messages in doubt, which may then arrive twice or after a newer value",
   progress: (messages: number) => `Resent so far: ${numberText(messages)}. Cancel keeps the others as dead letters.`,
   busy: "The queue of the receiver is half full. The page goes on when the receiver has taken some messages.",
   resent: (messages: number) => `Resent ${counted(messages, "message")}`,
