@@ -33,9 +33,9 @@ const measure = async (receivers: number): Promise<ReadonlyMap<string, readonly 
   const { port, stop } = await startEmqttd({ data })
   const results = new Map<string, readonly [number, number]>()
   const call = async (target: string, body?: unknown) => {
-    const request = body === undefined ? {} : { method: "POST", body: JSON.stringify(body) }
     const unix = path.join(data, "emqttd.sock")
-    const response = await fetch(`http://broker/api/v1/receipts${target}`, { ...request, unix } as RequestInit)
+    const request = { unix, method: body === undefined ? "GET" : "POST", body: JSON.stringify(body) }
+    const response = await fetch(`http://broker/api/v1/receipts${target}`, request)
     if (!response.ok && response.status !== 424) throw new Error(`${target}: ${await response.text()}`)
     return await response.json() as { id: string; changed: number; counts: Record<string, number> }
   }

@@ -13,7 +13,7 @@ const traffic = {
   /** The messages that the client has published, and those that it was sent, since it connected. */
   messages_in: Schema.Int,
   messages_out: Schema.Int,
-  /** The bytes of all its MQTT packets. Nodes of earlier releases leave them out. */
+  /** The bytes of all its MQTT packets. Another node may leave them out. */
   bytes_in: Schema.optional(Schema.Int),
   bytes_out: Schema.optional(Schema.Int)
 }

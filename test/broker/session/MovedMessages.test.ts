@@ -146,7 +146,7 @@ describe("MovedMessages", () => {
     }
     const copy = { from: { node: "other", session: 1 }, subscriptions: [], taken: [], deliveries: [] }
     deliver("1")
-    move.merge(copy as never, undefined, () => {})
+    move.merge(copy as never, () => {})
     deliver("2")
     session.awaitsConnack = false
     const got = turn()
