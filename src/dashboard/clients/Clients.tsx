@@ -135,7 +135,7 @@ const ClientList = ({ current, find, isAway, noMatch, setSorting, sorting, tenan
               { title: c.messagesOut, kind: "number minor", cell: (row) => row.messages_out },
               {
                 title: c.bytes,
-                kind: "number",
+                kind: "number minor",
                 sort: "bytes",
                 cell: ({ bytes_in, bytes_out = 0 }) => bytes_in === undefined ? "–" : bytesText(bytes_in + bytes_out)
               },

@@ -20,7 +20,17 @@ export const statePolicies: Readonly<Record<StateKind, string>> = {
 
 /** The other kinds of records, by their names. */
 export const recordPolicies: Readonly<Record<string, ReadonlyArray<string>>> = {
-  "deleted": ["delayed", "device", "device_label", "alert", "watched_topics", "cluster_retained", "receipt", "traffic"],
+  "deleted": [
+    "delayed",
+    "device",
+    "device_label",
+    "alert",
+    "watched_topics",
+    "cluster_retained",
+    "receipt",
+    "receipt_archive",
+    "traffic"
+  ],
   "deleted with the tenant's part of a stream": [
     "stream_log",
     "stream_run",
