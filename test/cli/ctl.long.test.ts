@@ -73,7 +73,7 @@ describe("emqttd ctl", () => {
   it("clients list and kick: what a client calls itself does not steer the terminal", async () => {
     const client = await connected("meter-\u001b[31m17")
     const list = await ctl("clients", "list", "--data", "node")
-    assert.match(list.stdout, /^meter-\\u001b\[31m17 +- +127\.0\.0\.1:\d+ +tcp +5 +0 +0 +\d+ ?B? +\d+ ?B?$/m)
+    assert.match(list.stdout, /^meter-\\u001b\[31m17 +- +127\.0\.0\.1:\d+ +tcp +5 +0 +0 +\d+ bytes +\d+ bytes$/m)
     const kicked = await ctl("clients", "kick", "meter-\u001b[31m17", "--data", "node")
     assert.strictEqual(kicked.code, 0, kicked.stderr)
     await client.receive("disconnect", { reasonCode: 0x98 })
