@@ -55,7 +55,7 @@ export const resend = async (here: NodeReceipts, asked: Question): Result => {
   try {
     const all = await namedOf(here, receipt, asked) ?? await receipts.archive.withListed(receipt, "lost")
     const now = circumstancesOf(receipts, node, receipt)
-    const lost = all.filter((one) => judge(one, now).outcome === "lost").map(({ name }) => name)
+    const lost = all.filter((one) => one.isLost && judge(one, now).outcome === "lost").map(({ name }) => name)
     if (lost.length === 0) return await withView(here, asked, 0, 0)
     const command = await receipts.archive.command(receipt)
     if (command === undefined) {
