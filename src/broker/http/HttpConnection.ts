@@ -19,7 +19,7 @@ export interface HttpLimits {
   readonly maxHeaderBytes: number
   /** Size limit of one body. */
   readonly maxBodyBytes: number
-  /** A POST to one of these targets may have a larger body. */
+  /** A POST to one of these targets, also with a query, may have a larger body. */
   readonly largeBodies?: { readonly targets: ReadonlyArray<string>; readonly maxBytes: number }
   /** Size limit of the bodies of all requests together. */
   readonly maxBodyMemoryBytes: number

@@ -170,7 +170,8 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
 
   maxBodyBytesOf({ method, target }: HttpRequest): number {
     const { largeBodies, maxBodyBytes } = this.limits
-    const isLarge = method === "POST" && largeBodies?.targets.includes(pathOf(target, this.rules.prefix) ?? "")
+    const path = method === "POST" ? pathOf(target, this.rules.prefix) : undefined
+    const isLarge = path !== undefined && largeBodies?.targets.some((one) => `${path}?`.startsWith(`${one}?`))
     return isLarge === true ? Math.max(maxBodyBytes, largeBodies?.maxBytes ?? 0) : maxBodyBytes
   }
 
