@@ -85,7 +85,7 @@ export class SessionMove {
    * this copy does not expire.
    */
   get mayBeNeeded(): boolean {
-    return (this.isOutdated || this.mayBeCopy) && this.reconciler?.isUnsettled === true
+    return (this.isOutdated || this.mayBeCopy) && this.reconciler?.isUnsettled === true && this.session.pending > 0
   }
 
   /** True if the client has a later session. With a database, its connection record can say so before the row does. */
