@@ -143,7 +143,8 @@ it("refuses a CONNACK with which it could never send a message", async () => {
 
 it("drops the messages whose properties or retained payload Azure Event Grid refuses", async () => {
   const remote = await ScriptedRemote.start({ topics: [{}], bridge: { peer: "event-grid" } })
-  const link = await remote.accept()
+  // After a lost session, the bridge would soon try the retained message a second time.
+  const link = await remote.accept({ sessionPresent: true })
   expect(remote.connect?.properties?.userProperties).toBeUndefined()
   const client = await remote.broker.connect(5)
   const long = "x".repeat(257)
