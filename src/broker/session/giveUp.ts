@@ -64,7 +64,7 @@ export interface DeadLetterKeeper {
   adopt(queue: DeadLetterQueue): void
   /** Records a copy of the delivery in the open batch. */
   add(addressee: Addressee, reason: GiveUpReason, delivery: GivenUp): void
-  /** What the sessions of this node have sent on the topics of `queue.latest_only`. */
+  /** Remembers the messages that the sessions of this node have sent on the topics of `queue.latest_only`. */
   readonly sent: {
     /** The time of the newest message, or -Infinity. */
     newestAt(sessionId: string, topic: string): number

@@ -120,7 +120,7 @@ const newerFinder = ({ cluster, deadLetters, settings }: SessionServices, isDryR
     const { clients, queues } = places()
     const indexes = queues.flatMap((queue) => openLatest(queue, message) ?? [])
     if (!isDryRun && indexes.some(({ isScanning }) => isScanning)) return "busy"
-    // Of two messages with the same time, the waiting one is newer, unless this request has queued it.
+    // A waiting message with the same time counts as newer, unless this request has queued it.
     const isNewer = (at: number) => at > receivedAt || (at === receivedAt && !resentTopics.has(topic))
     if (indexes.some((index) => isNewer(index.newestAt(message, route)))) return "replaced"
     const sent = deadLetters.keeper?.sent

@@ -288,7 +288,7 @@ export class Arrivals {
       })
     }
     const reply = (batch: number, through: number) => whenCommitted(journal, batch, () => post(() => grant(through)))
-    // The sender makes dead letters only of a session that a newer one has replaced. Other pages become them here.
+    // The sender makes the dead letters of a replaced session. After another end, this node makes them from the pages.
     if (this.hasEnded(name.clientId, name.token)) return grant(this.isReplaced(name) ? Number.MAX_SAFE_INTEGER : 0)
     const from = { node: name.peer, session }
     sessions.transfers.with(name.clientId, (found) => found === undefined ? reply(0, 0) : found.afterPages(from, reply))

@@ -1,4 +1,4 @@
-// What the home of a receipt asks of the nodes whose queues it changes. Their code is loaded with its first use.
+// The home of a receipt asks other nodes to cancel or resend their copies. That code is loaded with its first use.
 import type { CancelledCopies, ResentCopies } from "./changeCopies.ts"
 import { question } from "./QuestionKind.ts"
 

@@ -43,7 +43,7 @@ export const findReceipt = async (
 type Unpublished = { readonly error: MessageError; readonly index: number }
 
 export interface Published {
-  /** Those of the receipts, in the order of the messages. */
+  /** The ids of the receipts, in the order of the messages. */
   readonly ids: ReadonlyArray<string>
   readonly results: ReadonlyArray<PublishedResult>
 }
