@@ -252,7 +252,7 @@ export const watchLateSubscribers = Effect.fnUntraced(function* (
   return late
 })
 
-type DurableMember = readonly [name: string, groups: ReadonlyArray<string>, epoch: number]
+type DurableMember = readonly [name: string, groups: ReadonlyArray<string>, epoch?: number]
 
 /** The response names the members that have or may have durable subscriptions, with the keys of their shared groups. */
 const durableMembers = requestKind<void, ReadonlyArray<DurableMember>>("durable members", { limitMillis: Infinity })
@@ -279,9 +279,9 @@ export const expectMembersOfPeers = (
   const ask = (peer: string) =>
     // The response precedes the peer's routes, so a broken link asks again.
     requests.send(durableMembers, peer, undefined, (result) => {
-      for (const [name, groups, epoch] of "response" in result ? result.response : []) {
+      for (const [name, groups, epoch = Infinity] of "response" in result ? result.response : []) {
         if (name === membership.self || routes.knows(name) || membership.table.get(name)?.status === "left") continue
-        // A peer that has stopped before that member only assumes its subscriptions.
+        // A peer that has stopped before that member only assumes its subscriptions. Without an epoch, its word counts.
         if (epoch > (stoppedWithout.get(name) ?? -1)) late.named(name, peer)
         membership.rememberName(name)
         members.expect(name)
