@@ -6,7 +6,7 @@ import { listReceivers } from "./listReceivers.ts"
 import { question, type QuestionKind } from "./QuestionKind.ts"
 import { type Question, readReceipt } from "./readReceipt.ts"
 import type { NodeReceipts } from "./ReceiptsService.ts"
-import type { DenialQuestion } from "./replies/Denials.ts"
+import { type DenialQuestion, denialQuestionMillis } from "./replies/Denials.ts"
 
 const changes = () => import("./changeReceipt.ts")
 
@@ -18,7 +18,11 @@ export const questions = {
   cancel: question("cancel receipt", 55_000, async (here, asked: Question) => (await changes()).cancel(here, asked)),
   resend: question("resend receipt", 55_000, async (here, asked: Question) => (await changes()).resend(here, asked)),
   ...copyQuestions,
-  denial: question("denied reply", 1_000, async ({ denials }, asked: DenialQuestion) => denials.find(asked))
+  denial: question(
+    "denied reply",
+    denialQuestionMillis,
+    async ({ denials }, asked: DenialQuestion) => denials.find(asked)
+  )
 }
 
 export const serveQuestions = (here: NodeReceipts, { requests }: ClusteredNode): void => {

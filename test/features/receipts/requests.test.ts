@@ -2,12 +2,13 @@
 import { assert, it } from "@effect/vitest"
 import { onTestFinished, vi } from "vitest"
 import type { Settings } from "../../../src/config/Settings.ts"
-import { receiptsOn } from "../../../src/features/receipts/ReceiptsService.ts"
+import { Denials } from "../../../src/features/receipts/replies/Denials.ts"
 import { maxFields } from "../../../src/features/receipts/replies/ReplyListener.ts"
 import { checkMillis } from "../../../src/manage/web/whileAllowed.ts"
 import { ApiClient, withHttp } from "../../cluster/ApiClient.ts"
 import { BrokerCluster, until } from "../../cluster/BrokerCluster.ts"
 import { adminCall } from "../../support/adminCall.ts"
+import { eventually } from "../../support/eventually.ts"
 import { basic, startHttpBroker } from "../../support/httpBroker.ts"
 import { addTenant, loginOf, password } from "../tenants/support.ts"
 
@@ -187,20 +188,28 @@ it("a time-out says that the broker has denied the reply, also on another node",
   })
   const gate = await b.connect(5, { clientId: "gate" })
   await gate.subscribe("command")
-  const ask = async (reply_topic: string, replies: boolean) => {
-    // The time-out must not come before the device has tried to reply.
-    const pending = []
-    const { turns } = receiptsOn(a.broker)
-    turns.of = () => Promise.all(pending)
-    const replied = gate.receive("publish").then(() => replies && gate.publish("state/door", "open"))
-    pending.push(replied)
-    const body = { topic: "command", payload: "", reply_topic, properties: { message_expiry_interval: 600 } }
+  const ask = async (reply_topic: string) => {
+    const body = { topic: "command", payload: "", reply_topic }
     return (await new ApiClient(a.broker).call("POST", "/api/v1/request?wait=1", { body })).body.message
   }
-  assert.notInclude(await ask("state/door", false), "denied")
+  assert.notInclude(await ask("state/door"), "denied")
+  // The device replies all the time, so that it does not matter when a request begins and ends.
+  const replies = setInterval(() => gate.send({ cmd: "publish", topic: "state/door", payload: "open", qos: 0 }), 50)
+  onTestFinished(() => clearInterval(replies))
   for (const topic of ["state/door", "state/+"]) {
-    assert.include(await ask(topic, true), "the broker has denied a message of gate there")
+    await eventually(topic, async () => (await ask(topic)).includes("the broker has denied a message of gate there"))
   }
+  assert.notInclude(await ask("state/window"), "denied")
+})
+
+it("a denial is found although the question about it took long, but an old one is not", () => {
+  const scheduler = { now: 10_000 }
+  const denials = new Denials({ scheduler })
+  denials.messageDenied({ publisher: "gate", topic: "state/door" })
+  // The request began 50 ms before the denial and waited for 5 s. The question took 900 ms.
+  scheduler.now += 4_950 + 900
+  assert.strictEqual(denials.find({ filter: "state/door", ageMillis: 5_000 }), "gate")
+  assert.isUndefined(denials.find({ filter: "state/door", ageMillis: 4_000 }))
 })
 
 it("a key that is deleted during a long wait gets no reply", async () => {

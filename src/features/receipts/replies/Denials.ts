@@ -12,6 +12,9 @@ export interface DenialQuestion {
   readonly ageMillis: number
 }
 
+/** The longest time that a question takes to another node. Its age does not include that time. */
+export const denialQuestionMillis = 1_000
+
 const maxTopics = 1_000
 const maxTopicLength = 512
 
@@ -30,9 +33,9 @@ export class Denials {
     if (topic.length <= maxTopicLength) this.byTopic.set(topic, { publisher, at: this.node.scheduler.now })
   }
 
-  /** Returns the publisher of a message that was denied in this time. */
+  /** Returns the publisher of a message that was denied in this time, or just before it. */
   find({ ageMillis, filter }: DenialQuestion): string | undefined {
-    const since = this.node.scheduler.now - ageMillis
+    const since = this.node.scheduler.now - ageMillis - denialQuestionMillis
     for (const topic of hasWildcard(filter) ? this.byTopic.keys() : [filter]) {
       const denial = this.byTopic.get(topic)
       if (denial !== undefined && denial.at >= since && matches(filter, topic)) return denial.publisher
