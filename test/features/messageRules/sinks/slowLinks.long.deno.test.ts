@@ -4,6 +4,7 @@ import { once } from "node:events"
 import { createServer } from "node:http"
 import { join } from "node:path"
 import { onTestFinished } from "vitest"
+import { eventually } from "../../../support/eventually.ts"
 import { missingPostgres, PostgresDatabase } from "../../../support/PostgresServer.ts"
 import { missingRedis, RedisServer } from "../../../support/RedisServer.ts"
 import { type Place, Relay, type RelayOptions } from "../../../support/Relay.ts"
@@ -72,8 +73,12 @@ for (const [start, missing] of [[web, undefined], [redis, missingRedis], [postgr
       const relay = await relayTo(place, { delayMillis: 20 })
       await withSink({ ...sink(relay.host), timeoutMillis: 3_000, poolSize: 4 }, template, async (write) => {
         const one = async () => verdictOf(await write(results({ v: "x" })))
-        await Promise.all([one(), one(), one(), one()])
-        assert.isAtLeast(relay.connections, 4)
+        // No write may end before the last one has begun, or that one would reuse its connection.
+        relay.stall()
+        const filling = Promise.all([one(), one(), one(), one()])
+        await eventually("the pool is full", () => relay.connections >= 4)
+        relay.restore()
+        await filling
         relay.cut()
         assert.strictEqual(await one(), "passing")
         assert.deepStrictEqual(await Promise.all([one(), one(), one(), one()]), Array(4).fill("written"))
