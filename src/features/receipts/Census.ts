@@ -9,8 +9,11 @@ interface Group {
 }
 
 /** Receivers with the same key have the same outcome for a reader (view.ts). */
-const keyOf = ({ isHeldHere, kind, name, nodes, state }: Receiver): string =>
-  `${state} ${isHeldHere} ${kind === "node" ? name : nodes.join()}`
+const keyOf = (receiver: Receiver): string => {
+  const { holdings, kind, name, state } = receiver
+  if (kind !== "node" && holdings.every(([holder]) => typeof holder === "number")) return state
+  return `${state} ${receiver.isHeldHere} ${kind === "node" ? name : receiver.nodes.join()}`
+}
 
 export class Census {
   private readonly byKey = new Map<string, Group>()
@@ -39,7 +42,9 @@ export class Census {
   }
 
   private groupOf(receiver: Receiver): Group {
-    const copy = () => Object.assign(new Receiver(receiver.name), receiver, { batch: 0 })
-    return getOrInsert(this.byKey, keyOf(receiver), () => ({ sample: copy(), size: 0 }))
+    return getOrInsert(this.byKey, keyOf(receiver), () => ({
+      sample: Object.assign(new Receiver(receiver.name), receiver, { batch: 0 }),
+      size: 0
+    }))
   }
 }

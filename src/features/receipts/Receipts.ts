@@ -14,6 +14,7 @@ import { whenCommittedPaced } from "../../store/whenCommitted.ts"
 import { receiptsRefused } from "./alerts.ts"
 import { Archive, type ArchiveRecords } from "./archive/Archive.ts"
 import { Archiver } from "./archive/Archiver.ts"
+import { Held } from "./Held.ts"
 import { bytesOf, Receipt, type ReceiptRequest, receiverBytes } from "./Receipt.ts"
 import { type Change, type HolderId, outcomeOf, Receiver } from "./Receiver.ts"
 import { StoredReceipts } from "./StoredReceipts.ts"
@@ -66,8 +67,7 @@ export class Receipts implements Task, Timed {
   readonly archive: Archive
   /** The oldest comes first. */
   readonly all = new Map<string, Receipt>()
-  /** The open receivers of each holder on this node. */
-  readonly held = new Map<number, Map<Receiver, Receipt>>()
+  readonly held = new Held()
   private readonly node: ReceiptsNeeds
   private readonly archiver: Archiver
   private readonly waiting = new Tally()
@@ -208,7 +208,7 @@ export class Receipts implements Task, Timed {
     this.all.set(receipt.id, receipt)
     this.charge(receipt, this.sizeOf(receipt), false)
     for (const receiver of receipt.receivers) {
-      this.index(receipt, receiver)
+      this.held.add(receipt, receiver)
       receipt.noteArrival(receiver)
     }
     this.lookAgain(receipt.publishedAt + this.node.currentSettings.receipts.retentionMillis)
@@ -220,7 +220,7 @@ export class Receipts implements Task, Timed {
     this.stored.remove(receipt)
     Object.assign(receipt, { request, told, publishedAt: publishedAt + offset })
     receipt.unfollowed = Math.max(receipt.unfollowed, unfollowed)
-    this.shorten(receipt, (one) => isVisibleTo(receipt, one) || void this.unindex(one))
+    this.shorten(receipt, (one) => isVisibleTo(receipt, one) || void this.held.delete(one))
   }
 
   /** Takes the archive of a receipt that has moved here, unless an earlier try has brought one. */
@@ -246,7 +246,7 @@ export class Receipts implements Task, Timed {
     if (this.all.get(receipt.id) !== receipt) return
     this.all.delete(receipt.id)
     this.charge(receipt, 0, false)
-    for (const receiver of receipt.receivers) this.unindex(receiver)
+    for (const receiver of receipt.receivers) this.held.delete(receiver)
     if (receipt.timer?.active === true) this.node.wheel.cancel(receipt.timer)
     this.changed.delete(receipt)
     this.provisional.delete(receipt)
@@ -277,11 +277,13 @@ export class Receipts implements Task, Timed {
 
   apply(receipt: Receipt, receiver: Receiver, holder: HolderId, change: Change, details: Details = {}): void {
     const { at = this.now, copies, isDoubtful = false, reasonCode = 0 } = details
-    const { state } = receiver
+    const { holdings, state } = receiver
     receipt.count(receiver, -1)
-    this.unindex(receiver)
     receiver.apply(holder, change, copies)
-    this.index(receipt, receiver)
+    if (receiver.holdings !== holdings) {
+      this.held.delete(receiver, holdings)
+      this.held.add(receipt, receiver)
+    }
     receipt.count(receiver, 1)
     if (receiver.state !== state || receiver.isOpen) receiver.at = at
     receipt.noteArrival(receiver)
@@ -302,20 +304,6 @@ export class Receipts implements Task, Timed {
     if (receiver !== undefined) receiver.batch = receipt.batch
     if (receipt.request === undefined) this.others?.report(receipt, receiver)
     else this.review(receipt)
-  }
-
-  private index(receipt: Receipt, receiver: Receiver): void {
-    for (const [holder] of receiver.holdings) {
-      if (typeof holder === "number") getOrInsert(this.held, holder, () => new Map()).set(receiver, receipt)
-    }
-  }
-
-  private unindex(receiver: Receiver): void {
-    for (const [holder] of receiver.holdings) {
-      if (typeof holder !== "number") continue
-      const ofHolder = this.held.get(holder)
-      if (ofHolder?.delete(receiver) === true && ofHolder.size === 0) this.held.delete(holder)
-    }
   }
 
   /** Removes receivers from the list of a receipt. */

@@ -132,22 +132,27 @@ export class Receiver {
 
   private hold(holder: HolderId, change: "queued" | "in_flight"): void {
     const isHere = typeof holder === "number"
-    const held = this.holdings.find(([one]) => one === holder)?.[1] ?? 0
     this.isInFlight = change === "in_flight" || (isHere && this.isInFlight && this.kind !== "group")
     if (isHere && change === "in_flight") return
+    const held = this.holdings.find(([one]) => one === holder)?.[1] ?? 0
     // An expired copy still moves with its session, and expires again without a report.
     if (held === 0 && this.kind !== "rule" && this.loss !== "expired") this.loss = undefined
     this.release(holder, Infinity)
-    this.holdings = [...this.holdings, [holder, isHere && this.kind !== "group" ? held + 1 : 1]]
+    const holding: Holding = [holder, isHere && this.kind !== "group" ? held + 1 : 1]
+    this.holdings = this.holdings.length === 0 ? [holding] : [...this.holdings, holding]
   }
 
   /** On each node, a shared group has the message in one place: its queue or one member. */
   private release(holder: HolderId, copies: number): void {
+    if (this.holdings.length === 0) return
     const isAnyHere = typeof holder === "number" && this.kind === "group"
-    const left = this.holdings.flatMap(([one, held]): ReadonlyArray<Holding> => {
-      if (isAnyHere && typeof one === "number") return []
-      return one !== holder ? [[one, held]] : held > copies ? [[one, held - copies]] : []
-    })
+    const left: Array<Holding> = []
+    for (const holding of this.holdings) {
+      const [one, held] = holding
+      if (isAnyHere && typeof one === "number") continue
+      if (one !== holder) left.push(holding)
+      else if (held > copies) left.push([one, held - copies])
+    }
     this.holdings = left.length === 0 ? noHoldings : left
   }
 }

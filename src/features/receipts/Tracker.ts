@@ -12,6 +12,8 @@ import { nameOfGroup, nameOfNode, type Receiver } from "./Receiver.ts"
 /** The holder of a message that is on its way to another node. No session has this number. */
 const outbox = 0
 
+const expiredAtOnce = 500
+
 const nameOf = (holder: Holder, { topicFilter }: Via): string => {
   if (holder instanceof SubQueue) return nameOfGroup(holder.clientId)
   const key = holder instanceof Session && holder.kind === "rule" ? undefined : groupKeyOf(topicFilter)
@@ -72,14 +74,14 @@ export class Tracker implements DeliveryTracker {
   }
 
   follows(holder: Holder): boolean {
-    return this.receipts.held.size > 0 && this.receipts.held.has(this.numberOf(holder) ?? outbox)
+    return this.receipts.held.has(this.numberOf(holder) ?? outbox)
   }
 
   ended(holder: Holder, event: "moved" | "session_ended"): void {
     if (!this.follows(holder)) return
     const number = this.numberOf(holder) ?? outbox
     const details = { copies: Infinity, isDoubtful: mayBeCopy(holder) }
-    for (const [receiver, receipt] of [...this.receipts.held.get(number) ?? []]) {
+    for (const [receiver, receipt] of this.receipts.held.of(number)) {
       this.receipts.apply(receipt, receiver, number, event, details)
     }
   }
@@ -109,14 +111,19 @@ export class Tracker implements DeliveryTracker {
     if (dueAt >= receipt.timerAt) return
     if (receipt.timer?.active === true) wheel.cancel(receipt.timer)
     receipt.timerAt = dueAt
-    receipt.timer = wheel.schedule(dueAt, { onTimer: () => this.expire(receipt) })
+    const onTimer = () => {
+      receipt.timerAt = Infinity
+      this.expire(receipt, receipt.receivers, 0)
+    }
+    receipt.timer = wheel.schedule(dueAt, { onTimer })
   }
 
   /** [MQTT5-4.3.3-7] A message in flight does not expire. */
-  private expire(receipt: Receipt): void {
-    const { scheduler: { now }, sessions } = this.node
-    receipt.timerAt = Infinity
-    for (const receiver of receipt.receivers) {
+  private expire(receipt: Receipt, receivers: ReadonlyArray<Receiver>, from: number): void {
+    if (this.receipts.all.get(receipt.id) !== receipt) return
+    const [{ scheduler, scheduler: { now }, sessions }, to] = [this.node, from + expiredAtOnce]
+    if (to < receivers.length) scheduler.enqueueLast({ run: () => this.expire(receipt, receivers, to) })
+    for (const receiver of receivers.slice(from, to)) {
       const { expiresAt, isInFlight, name } = receiver
       const isExpired = expiresAt > 0 && expiresAt + expiryGraceMillis <= now && !isInFlight
       if (isExpired && sessions.transfers.of(name).length === 0) this.endCopies(receipt, receiver, "expired")
@@ -142,7 +149,7 @@ export class Tracker implements DeliveryTracker {
   /** A crash can come between the end of a session in the store and that of its messages. */
   checkSessions(): void {
     const { sessions } = this.node
-    for (const [receiver, receipt] of [...this.receipts.held.values()].flatMap((all) => [...all])) {
+    for (const [receiver, receipt] of this.receipts.held.all()) {
       const { kind, name } = receiver
       const isGone = kind !== "group" && sessions.get(name) === undefined && sessions.transfers.of(name).length === 0
       if (isGone) this.endCopies(receipt, receiver, "restart")

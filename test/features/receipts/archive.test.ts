@@ -109,6 +109,16 @@ it.each(["fsync", "memory"])(
   }
 )
 
+it("notes the expiry for more receivers than one step takes", async () => {
+  const node = await start()
+  for (let at = 0; at < 600; at++) await sleeper(node, `d${at}`)
+  await eventually("all are offline", () => [...node.broker.sessions.ofClients()].every((one) => !one.connected))
+  const id = await send(node, { properties: { message_expiry_interval: 60 } })
+  jumpClock(node.broker, 120_000)
+  expect((await read(node, id, "wait=50")).body).toMatchObject({ status: "lost" })
+  await eventually("all have lost it", async () => (await read(node, id)).body.reasons.expired === 600)
+})
+
 it("counts the archive for the memory, and deletes it with its receipt", async () => {
   const node = await startDurable(`receipts.retention = "1h"`)
   const { id } = await commandFleet(node)
