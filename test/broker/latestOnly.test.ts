@@ -4,11 +4,14 @@ import { describe, expect, it, onTestFinished } from "vitest"
 import { receiptRequestProperty } from "../../src/mqtt/receiptId.ts"
 import { storeFailure } from "../../src/store/Engine.ts"
 import { openMemory } from "../../src/store/MemoryEngine.ts"
+import { addCustomer, device as deviceOf } from "../features/tenants/removalSupport.ts"
 import { bridgeSettings } from "../support/bridgedBrokers.ts"
 import { engineWith } from "../support/engineWith.ts"
 import { eventually } from "../support/eventually.ts"
 import { freePort } from "../support/freePort.ts"
+import { fromToml } from "../support/fromToml.ts"
 import { startInnerBroker } from "../support/innerBroker.ts"
+import { jumpClock } from "../support/jumpClock.ts"
 import { publishBytes } from "../support/packets.ts"
 import { drain, group, round, start } from "./latestOnlySupport.ts"
 
@@ -70,6 +73,17 @@ describe.each([["a session", "#"], ["a shared group", group]])("the queue of %s"
     node.setFilters()
     await node.publish("log=3")
     expect(await node.wake()).toEqual(["set/a=2", "set/a=3", "log=2", "log=3"])
+  })
+
+  it("does not fall back to the older message when the newer one expires, but replaces an expired one", async () => {
+    const node = await start({ filter })
+    const publisher = await node.broker.connect(5)
+    const brief = { qos: 1, properties: { messageExpiryInterval: 60 } }
+    await node.publish("set/a=1")
+    for (const topic of ["set/a", "set/b"]) await publisher.publish(topic, "2", brief)
+    jumpClock(node.broker.broker, 120_000)
+    await node.publish("set/b=3")
+    expect(await node.wake()).toEqual(["set/b=3"])
   })
 
   it("tells the receipt of a replaced message, in memory and on disk", async () => {
@@ -204,6 +218,28 @@ it("a bridge sends only the latest message of its outage", async () => {
   await cloud.subscribe("set/#", 1)
   await node.broker.start()
   expect(await cloud.receivePublishes(2)).toMatchObject([{ topic: "set/b" }, { payload: Buffer.from("3") }])
+})
+
+it("a filter sees the mount point of a tenant, and no tenant replaces the message of another", async () => {
+  const toml = `authentication.links = ["users"]\nqueue.latest_only = ["tenants/acme/set/#", "tenants/beta/set/#"]`
+  const node = await startInnerBroker(fromToml(toml))
+  onTestFinished(node.stop)
+  const expected = { acme: ["acme 2"], beta: ["beta 2"], other: ["other 1", "other 2"] }
+  for (const tenant of Object.keys(expected)) {
+    await addCustomer(node, tenant)
+    const device = await deviceOf(node, tenant, "room")
+    await device.subscribe("set/#", 1)
+    await device.disconnect()
+    await eventually("it is offline", () => [...node.broker.sessions.ofClients()].every((one) => !one.connected))
+    const backend = await deviceOf(node, tenant, "backend")
+    for (const value of "12") await backend.publish("set/a", `${tenant} ${value}`, { qos: 1 })
+    await backend.disconnect()
+  }
+  for (const [tenant, payloads] of Object.entries(expected)) {
+    const device = await deviceOf(node, tenant, "room")
+    expect((await device.receivePublishes(payloads.length)).map(({ payload }) => String(payload))).toEqual(payloads)
+    await device.expectNothing()
+  }
 })
 
 describe("the store", () => {
