@@ -257,7 +257,9 @@ export const texts = {
     add: "Add a node",
     invite: "Run this command on the machine of this node. It prints a line that you paste on the new machine.",
     recover: (name: string, sessions: number, messages: number, replica: string) =>
-      `The replica of ${name} (${replica}) has ${sessions} sessions and ${messages} queued messages. If that node is gone for good, this command recovers them:`,
+      `The replica of ${name} (${replica}) has ${counted(sessions, "session")} and ${
+        counted(messages, "queued message")
+      }. If that node is gone for good, this command recovers them:`,
     noMajority: "This node sees at most half of the nodes.",
     unreachable: (address: string, reason: string) => `This node cannot reach ${address}: ${reason}`
   },

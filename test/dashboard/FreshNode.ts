@@ -79,8 +79,8 @@ export class FreshNode {
     return listed.find(({ name, state }) => name === listener && state === "running")?.port
   }
 
-  async stop(): Promise<void> {
-    if (this.child !== undefined) await ended(this.child, "SIGTERM")
+  async stop(signal: NodeJS.Signals = "SIGTERM"): Promise<void> {
+    if (this.child !== undefined) await ended(this.child, signal)
   }
 
   async remove(): Promise<void> {
