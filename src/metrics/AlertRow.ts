@@ -20,6 +20,8 @@ export type Affected = {
   /** The cause and the cure in the broker's own sentences. */
   readonly reason: string
   readonly advice: string
+  /** The values that a watch has found, as in "payload.temp is 9.5". A client has chosen them. */
+  readonly values?: string
   /** In ms since 1970. */
   readonly since: number
   /** Orders the failures that one node has found. */

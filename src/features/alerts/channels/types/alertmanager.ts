@@ -49,7 +49,7 @@ export const open: OpenChannel = Effect.fnUntraced(function* (channel, host) {
     description: [...quotes, ...notes].join("\n")
   })
 
-  const send = Effect.fnUntraced(function* ({ active, ended, isTest, notices, silenced = [] }: Notification) {
+  const send = Effect.fnUntraced(function* ({ active, ended, id, isTest, notices, silenced = [] }: Notification) {
     // oxlint-disable-next-line no-restricted-properties -- Alertmanager compares the times with its own calendar
     const now = yield* Clock.currentTimeMillis
     const keyOf = ({ kind, node, subject }: AlertRow) => `${kind} ${node} ${subject}`
@@ -59,7 +59,8 @@ export const open: OpenChannel = Effect.fnUntraced(function* (channel, host) {
       ...[...ended, ...silenced].filter((row) => !open.has(keyOf(row))).map((row) => ofRow(row, now)),
       ...active.map((row) => ofRow(row, now + validMillis)),
       ...notices.map((notice) => {
-        const labels = { alertname: "message_rule", severity: "warning", subject: notice.rule }
+        // Alertmanager would take further results with the same labels for a repetition.
+        const labels = { alertname: "message_rule", severity: "warning", subject: notice.rule, notification: id }
         return alertOf(labels, annotationsOf(noticeSection(notice)), now, now + validMillis)
       }),
       ...isTest ? [alertOf(test, annotationsOf(testSection(host)), now, now + testMillis)] : []

@@ -12,6 +12,14 @@ type WriteTime = (time: number) => string
 const namesInHeadline = 3
 const longest = { name: 40, subject: 120 }
 
+const nouns = new Map([["device_missing", "device"], ["topic_silent", "topic"], ["value_alarm", "topic"]])
+
+export const isOfWatch = ({ kind }: AlertRow): boolean => nouns.has(kind)
+
+const isOfValue = (row: AlertRow | undefined): boolean => row?.kind === "value_alarm"
+
+const recovered = (row: AlertRow | undefined): string => isOfValue(row) ? "fine again" : "back"
+
 /** Only alerts about devices and topics have some. The row of the others has those of only one of its alerts. */
 export const affectedOf = ({ affected = [], subject }: AlertRow): ReadonlyArray<Affected> =>
   subject === othersInRow ? [] : affected
@@ -21,7 +29,7 @@ export const areDevices = (rows: Rows): boolean => rows.every((row) => affectedO
 const countOf = (row: AlertRow): number => row.outage === undefined ? affectedOf(row).length : row.count
 
 const things = (count: number, [first]: Rows): string =>
-  `${grouped(count)} ${first?.kind === "topic_silent" ? "topic" : "device"}${count === 1 ? "" : "s"}`
+  `${grouped(count)} ${nouns.get(first?.kind ?? "") ?? "device"}${count === 1 ? "" : "s"}`
 
 /** As in "47 minutes". */
 export const spanInWords = (millis: number): string => {
@@ -39,7 +47,9 @@ const sinceOf = ({ flapping, started_at }: AlertRow, { since }: Affected): numbe
   flapping === true ? Math.min(started_at, since) : since
 
 const backAfter = (row: AlertRow, one: Affected): string =>
-  `back after ${spanInWords((row.ended_at ?? row.last_at) - sinceOf(row, one))}${row.flapping ? " of flapping" : ""}`
+  `${recovered(row)} after ${spanInWords((row.ended_at ?? row.last_at) - sinceOf(row, one))}${
+    row.flapping ? " of flapping" : ""
+  }`
 
 const headline = (rows: Rows, ofOne: (row: AlertRow, one: Affected) => string, ofMany: string): string => {
   const all = rows.flatMap(affectedOf)
@@ -61,7 +71,7 @@ export const failedHeadline = (rows: Rows, time: WriteTime): string => {
 export const backHeadline = (rows: Rows): string => {
   const outage = rows.find((row) => row.outage !== undefined)?.outage
   return outage === undefined
-    ? headline(rows, backAfter, "back")
+    ? headline(rows, backAfter, recovered(rows[0]))
     : `The outage in the watch ${truncated(outage.watch, longest.name)} has ended`
 }
 
@@ -77,20 +87,21 @@ const outageLines = (row: AlertRow): ReadonlyArray<string> => {
   const common = outage.common.map(({ by, value }) => `${by} ${truncated(value, longest.subject)}`).join(", ")
   const shared = common === "" ? "" : ` In common: ${common}.`
   const list = outage.is_further ? " New failures:" : count > affectedOf(row).length ? " The latest failures:" : ""
-  return [`The watch ${outage.watch} misses ${things(count, [row])}.${shared}${list}`]
+  const finding = isOfValue(row) ? `has ${things(count, [row])} in alarm` : `misses ${things(count, [row])}`
+  return [`The watch ${outage.watch} ${finding}.${shared}${list}`]
 }
 
 export const failedLines = (row: AlertRow, time: WriteTime): ReadonlyArray<string> => [
   ...outageLines(row),
   ...affectedOf(row).map((one) =>
-    `${labelOf(one)} is ${stateOf(row, one)} since ${time(sinceOf(row, one))}: ${one.reason}`
+    `${labelOf(one)} is ${stateOf(row, one)} since ${time(sinceOf(row, one))}: ${one.values ?? one.reason}`
   )
 ]
 
 export const backLines = (row: AlertRow): ReadonlyArray<string> =>
   row.outage === undefined
     ? affectedOf(row).map((one) => `${labelOf(one)} is ${backAfter(row, one)}.`)
-    : [`All devices and topics of this outage are back, or have left the watch ${row.outage.watch}.`]
+    : [`All devices and topics of this outage are ${recovered(row)}, or have left the watch ${row.outage.watch}.`]
 
 const outageCure = "Check first what they share, such as power, a network or a gateway. Then, for each that stays away:"
 

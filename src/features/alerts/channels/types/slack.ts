@@ -19,10 +19,18 @@ const link = (label: string, url: string | undefined) =>
 const inert = (text: string): string =>
   entities(text).replaceAll("`", "'").replace(/(?<![a-z\d])@|\](?=\()/gi, "$&\u200b")
 
+/**
+ * Mattermost decodes no entity in a code span. Slack needs one only for "<", which therefore stands between two spans,
+ * and must not find one by chance.
+ */
+const codeSpans = (text: string): string =>
+  text.replaceAll("`", unicodeEscape).replace(/&(?=(?:lt|gt|amp);)/g, "&\u200b").split("<")
+    .map((part) => part && `\`${part}\``).join("&lt;")
+
 /** Mattermost ignores `mrkdwn`, and finds Markdown and mentions everywhere but in code spans. */
 const markup: Markup = {
   heading: inert,
-  quote: (text) => `\`${entities(text).replaceAll("`", unicodeEscape)}\``,
+  quote: codeSpans,
   note: inert,
   link: (label, url) => `${label}: ${entities(url)}`
 }

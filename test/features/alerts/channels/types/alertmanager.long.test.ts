@@ -64,4 +64,6 @@ it.skipIf(missing)("Alertmanager has each alert once, from its begin to its end"
 
   const last = await after({ ...hostileNotification, isTest: true }, `${url}/`)
   assert.sameMembers(last.map(({ labels }) => labels["alertname"]), ["queue_full", "message_rule", "test"])
+  const further = await after(notification({ id: "n2", notices: hostileNotification.notices }))
+  assert.lengthOf(further.filter(({ labels }) => labels["alertname"] === "message_rule"), 2)
 })

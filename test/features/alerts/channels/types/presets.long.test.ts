@@ -58,9 +58,9 @@ const imitations: Readonly<Record<string, Imitation>> = {
     table: {},
     path: "/services/T0/B0/SESAMEpath",
     read: ({ blocks, text }) => {
-      assert.notMatch(text, /[<>]/)
+      assert.notInclude(text, "<")
       within(text, 4_000)
-      assert.notMatch(text.replace(/^`[^`\n]+`$/gm, ""), /`|everyone|e\.invalid/)
+      assert.notMatch(text.replace(/^(?:`[^`\n]+`|&lt;)+$/gm, ""), /`|everyone|e\.invalid/)
       assert.isAtMost(blocks.length, 50)
       for (const { text, type } of blocks) {
         within(text.text, type === "header" ? 150 : 3_000)
@@ -290,6 +290,30 @@ it("a silenced alert is told as such, and not as ended", async () => {
   assert.deepStrictEqual([body.silenced.length, body.ended.length], [1, 0])
 })
 
+it("Slack and Mattermost both show the signs in the text of a client", async () => {
+  const quoted = "temp > -15 & a < b <<!here> &gt;"
+  const { bodies } = await sent("slack", [notification({ notices: [{ rule: "r", texts: [quoted], count: 1 }] })])
+  const parts = bodies[0].text.split("\n").find((line) => line.includes("temp")).split("`")
+  const inMattermost = parts.map((part, at) => at % 2 === 1 ? part : decoded(part)).join("")
+  for (const shown of [inMattermost, decoded(parts.join(""))]) assert.include(shown.replaceAll("\u200b", ""), quoted)
+})
+
+it("Telegram follows a group that has become a supergroup", () => {
+  const moved = { ok: false, error_code: 400, parameters: { migrate_to_chat_id: -1001234567890 } }
+  return withService(
+    ({ body }, response) =>
+      JSON.parse(body).chat_id === "-5" ? response.writeHead(400).end(JSON.stringify(moved)) : response.end(),
+    async (url, seen) => {
+      const one = notification({ began: [row()] })
+      assert.isUndefined(await send({ type: "telegram", url, token: "1:a", chat_id: -5 }, [one, one]))
+      assert.deepStrictEqual(seen.map(({ body }) => JSON.parse(body).chat_id), [
+        "-5",
+        ...Array(2).fill("-1001234567890")
+      ])
+    }
+  )
+})
+
 describe("PagerDuty", () => {
   const eventsOf = (bodies: ReadonlyArray<Values>) => bodies.map((one) => `${one["event_action"]} ${one["dedup_key"]}`)
 
@@ -307,6 +331,38 @@ describe("PagerDuty", () => {
       ["trigger", "trigger", "resolve", "resolve"].map((one) => `${one} emqttd/c/queue_full`)
     )
     assert.strictEqual(bodies[1].payload.summary, "Error: A queue is full (2 affected): 2 clients: a, b")
+  })
+
+  it.each([
+    ["devices", (subject) => row({ kind: "device_missing", subject })],
+    ["bridges", (subject) => row({ kind: "bridge_down", subject, name: subject })]
+  ])("has an incident for each of two %s, also if their long names begin alike", async (_, rowOf) => {
+    const [a, b] = ["a", "b"].map((last) => rowOf("x".repeat(255) + last))
+    const { bodies } = await sent("pagerduty", [
+      notification({ began: [a] }),
+      notification({ began: [{ ...b, severity: "critical" }], active: [a, b] }),
+      notification({ ended: [a], active: [b] })
+    ])
+    const [first, second] = bodies.map(({ dedup_key }) => dedup_key)
+    assert.notStrictEqual(first, second)
+    assert.deepStrictEqual(eventsOf(bodies), [`trigger ${first}`, `trigger ${second}`, `resolve ${first}`])
+    assert.include(bodies[1].payload, { severity: "critical", class: b.kind })
+  })
+
+  it("has an incident for each notification of a message rule", async () => {
+    const notices = [{ rule: "r", texts: ["warm"], count: 1 }]
+    const { bodies } = await sent("pagerduty", ["n1", "n2"].map((id) => notification({ id, notices })))
+    assert.deepStrictEqual(eventsOf(bodies), ["trigger emqttd/c/rule/r/n1", "trigger emqttd/c/rule/r/n2"])
+  })
+
+  it("goes on where the rate limit has stopped it", () => {
+    let count = 0
+    const one = notification({ began: ["a", "b", "c"].map((subject) => row({ kind: "device_missing", subject })) })
+    return withService((_, response) => response.writeHead(++count === 3 ? 429 : 202).end(), async (url, seen) => {
+      assert.isUndefined(await send({ type: "pagerduty", url, token: "t" }, one, {}, 1))
+      const keys = seen.map(({ body }) => JSON.parse(body).dedup_key)
+      assert.deepStrictEqual([new Set(keys).size, keys.slice(2)], [3, [keys[2], keys[2]]])
+    })
   })
 
   it.each([[202, 202, undefined], [500, 202, /status 500/], [202, 400, /incident of the test is still open/]])(

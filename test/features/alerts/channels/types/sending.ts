@@ -64,7 +64,8 @@ export const hugeNotifications = ["&", "`", "\u0001", "😀"].flatMap((character
 export const send = (
   table: Values,
   notifications: Notification | ReadonlyArray<Notification>,
-  others: Values = {}
+  others: Values = {},
+  retries = 0
 ): Promise<ChannelFailed | undefined> => {
   const keys = Object.fromEntries(Object.entries(table).map(([key, value]) => [`channels.c.${key}`, value]))
   const currentSettings = confinedSettings({}, { "alerts.time_zone": "UTC", ...keys, ...others })
@@ -72,7 +73,8 @@ export const send = (
     for (const one of currentSettings.channels) {
       // No test may reach the default address of a service.
       if (one.url === "") throw new Error("the channel needs a url")
-      yield* Effect.forEach([notifications].flat(), (yield* openChannel(one, { currentSettings })).send)
+      const channel = yield* openChannel(one, { currentSettings })
+      for (const next of [notifications].flat()) yield* Effect.retry(channel.send(next), { times: retries })
     }
   }).pipe(
     Effect.match({ onSuccess: () => undefined, onFailure: (failure) => failure }),
