@@ -10,11 +10,11 @@ import { shortDigest } from "../../broker/session/KeptQueues.ts"
 import { ruleZone } from "../../config/sessionIds.ts"
 import { shownAddress } from "../../config/shownAddress.ts"
 import { type Envelope, withFields } from "./Envelope.ts"
-import { mayGive, shown, templatesOfSink, textsOf } from "./ruleWarnings.ts"
+import { mayGive, templatesOfSink, textsOf } from "./ruleWarnings.ts"
 import type { RuleDefinition } from "./RunningRule.ts"
 import { typeOfSink } from "./settings/sinks.ts"
 import { type ParsedRule, parseRule } from "./sql/parseRule.ts"
-import { allWithin, type Expression, type Path, type Statement } from "./sql/Syntax.ts"
+import { allWithin, type Expression, type Path, shownPath, type Statement } from "./sql/Syntax.ts"
 import { isMap, type Step, type Value, withPart } from "./sql/Value.ts"
 import { parseTemplate, valueAt } from "./template.ts"
 
@@ -83,7 +83,7 @@ const renamesOf = (former: Statement, present: Statement): ReadonlyArray<readonl
   const before = Map.groupBy(selectedIn(former), ({ expression }) => keyOf(expression))
   return selectedIn(present).flatMap(({ expression, path }) => {
     const [from, ...others] = before.get(keyOf(expression))?.map((one) => one.path) ?? []
-    if (from === undefined || [from, ...others].map(shown).includes(shown(path))) return []
+    if (from === undefined || [from, ...others].map(shownPath).includes(shownPath(path))) return []
     return path.every((step) => typeof step === "string") ? [[from, path] as const] : []
   })
 }
@@ -93,9 +93,9 @@ const redefinedIn = (former: Statement, present: Statement): ReadonlyArray<Path>
   const inputsOf = (expression: Expression) =>
     [...new Set(allWithin(expression).filter(({ kind }) => kind === "name" || kind === "part").map(keyOf))].sort()
       .join()
-  const before = new Map(selectedIn(former).map(({ expression, path }) => [shown(path), inputsOf(expression)]))
+  const before = new Map(selectedIn(former).map(({ expression, path }) => [shownPath(path), inputsOf(expression)]))
   return selectedIn(present).flatMap(({ expression, path }) =>
-    before.has(shown(path)) && before.get(shown(path)) !== inputsOf(expression) ? [path] : []
+    before.has(shownPath(path)) && before.get(shownPath(path)) !== inputsOf(expression) ? [path] : []
   )
 }
 
@@ -141,7 +141,7 @@ export class Formats {
       Record.map(all, (value, key) => storable(key, value)),
       (one) => one !== undefined
     )
-    const format = { sql, type: sink?.type ?? "", templates, paths: Object.values(this.paths).flat().map(shown) }
+    const format = { sql, type: sink?.type ?? "", templates, paths: Object.values(this.paths).flat().map(shownPath) }
     const { serial: _, ...first } = this.read("") ?? { ...format, serial: 0 }
     const id = shortDigest(first) === shortDigest(format) ? "" : shortDigest(format)
     this.current = id || undefined
@@ -162,7 +162,7 @@ export class Formats {
     const former = this.formerOf(stored.format ?? "")
     const { format, redefined, renames, rule } = former
     const isLacking = (path: ReadonlyArray<Step>): boolean =>
-      valueAt(stored.fields, path) === null && format?.paths.includes(shown(path)) !== true &&
+      valueAt(stored.fields, path) === null && format?.paths.includes(shownPath(path)) !== true &&
       (rule === undefined || !mayGive(rule.statement, path) || !Object.hasOwn(stored.fields, String(path[0])))
     // If a template has changed together with a field, it gives that field another meaning.
     const isMisread = (name: string, path: ReadonlyArray<Step>): boolean =>
@@ -181,7 +181,7 @@ export class Formats {
     if (lacking === undefined) return { result }
     const names = [...unfit.keys()]
     const definition = getOrInsert(former.definitions, names.join(), () => this.definitionOf(former, names))
-    return definition === undefined ? { result, lacks: `\${${shown(lacking)}}` } : { result, former: definition }
+    return definition === undefined ? { result, lacks: `\${${shownPath(lacking)}}` } : { result, former: definition }
   }
 
   private formerOf(id: string): Former {

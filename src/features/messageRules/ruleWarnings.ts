@@ -5,7 +5,7 @@ import type { MessageRuleSettings } from "./settings/messageRules.ts"
 import { type SinkSettings, typeOfSink } from "./settings/sinks.ts"
 import { fieldsOf } from "./sql/fields.ts"
 import type { ParsedRule } from "./sql/parseRule.ts"
-import { allWithin, expressionsOf, type Path, type Statement } from "./sql/Syntax.ts"
+import { allWithin, expressionsOf, type Path, shownPath, type Statement } from "./sql/Syntax.ts"
 import type { Step } from "./sql/Value.ts"
 import { parseTemplate, type Template } from "./template.ts"
 
@@ -54,9 +54,6 @@ export const ruleWarnings = (
 // Finds the placeholders of a message rule that are null for every message, because its SQL never gives their value,
 // and the values that no placeholder takes.
 
-export const shown = (path: ReadonlyArray<Step>): string =>
-  path.map((step, index) => typeof step === "number" ? `[${step}]` : index === 0 ? step : `.${step}`).join("")
-
 /** Undefined: the results are the elements of FOREACH, which can have any keys. */
 const givenPaths = ({ each, selections, sources }: Statement): ReadonlyArray<Path> | undefined => {
   if (each?.selections.length === 0) return undefined
@@ -84,8 +81,9 @@ const warningOf = (path: ReadonlyArray<Step>, statement: Statement): string | un
   if (name === undefined || (name === "id" && path.length === 1)) return undefined
   const given = givenPaths(statement)
   if (given === undefined || given.some((one) => overlap(one, path))) return undefined
-  const all = [...new Set(given.map(shown))]
-  const near = all.find((one) => one.endsWith(`.${shown(path)}`) || one === path.at(-1)) ?? nearest(shown(path), all)
+  const all = [...new Set(given.map(shownPath))]
+  const near = all.find((one) => one.endsWith(`.${shownPath(path)}`) || one === path.at(-1)) ??
+    nearest(shownPath(path), all)
   const advice = near === undefined ? "" : `. Did you mean \${${near}}?`
   return `${statement.each === undefined ? "SELECT" : "DO"} does not give it${advice}`
 }
@@ -94,7 +92,7 @@ const warningOf = (path: ReadonlyArray<Step>, statement: Statement): string | un
 export const lintTemplate = ({ paths, texts }: Template, statement: Statement): ReadonlyArray<string> => [
   ...new Set(paths.flatMap((path) => {
     const warning = warningOf(path, statement)
-    return warning === undefined ? [] : [`\${${shown(path)}} is always null: ${warning}`]
+    return warning === undefined ? [] : [`\${${shownPath(path)}} is always null: ${warning}`]
   })),
   ...texts.some((text) => text.includes("${")) ? ["a ${ has no closing }, so it is no placeholder"] : []
 ]
@@ -109,6 +107,8 @@ export const unusedFields = ({ paths }: Template, { each, selections, where }: S
   return selected.slice(0, maxChecked).flatMap((one) => {
     if (one === "*" || paths.some((path) => overlap(path, one.path))) return []
     const isStep = one.naming !== "none" && read.has(one.path[0])
-    return isStep ? [] : [`${shown(one.path)} is not written, because the template has no \${${shown(one.path)}}`]
+    return isStep
+      ? []
+      : [`${shownPath(one.path)} is not written, because the template has no \${${shownPath(one.path)}}`]
   })
 }

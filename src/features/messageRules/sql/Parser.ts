@@ -70,6 +70,13 @@ export class Parser {
     return { selections, where, sources, each }
   }
 
+  /** The text is only what would follow WHERE. */
+  condition(): Expression {
+    const found = this.expression()
+    if (this.tokens.peek().kind !== "end") throw this.tokens.unexpected("the end of the condition")
+    return found
+  }
+
   private each(list: Selection | undefined): Each {
     if (list === undefined || list === "*") throw this.tokens.unexpected("a list after FOREACH")
     const name = list.naming === "none" ? "item" : String(list.path.at(-1))

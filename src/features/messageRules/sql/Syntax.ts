@@ -120,3 +120,7 @@ export const pathOf = (expression: Expression): Path | undefined => {
   const step = constantOf(expression.step)
   return from !== undefined && (typeof step === "string" || typeof step === "number") ? [...from, step] : undefined
 }
+
+/** As in `payload.list[1]`. */
+export const shownPath = (path: ReadonlyArray<Step>): string =>
+  path.map((step, index) => typeof step === "number" ? `[${step}]` : index === 0 ? step : `.${step}`).join("")
