@@ -1558,7 +1558,7 @@ export interface BrokerSettings {
     /** The kinds of alerts that the channel reports. Empty = all. `emqttd ctl alerts kinds` lists them. */
     readonly kinds?: ReadonlyArray<string> | undefined
   }> | undefined
-  /** A watch raises an alert when a device or a topic stops (docs/reference/devices.md). Each table [watches.NAME] needs devices, tags or topics, and offline_for or no_message_for. */
+  /** A watch raises an alert when a device or a topic stops, or when a value meets a condition (docs/reference/devices.md). Each table [watches.NAME] needs devices, tags or topics, and offline_for, no_message_for or when. */
   readonly watches?: Named<{
     /** The client ids of the devices to watch. * stands for any text, as in "meter-*". "acme/meter" and "acme/*" cover devices of the tenant acme. */
     readonly devices?: ReadonlyArray<string> | undefined
@@ -1572,7 +1572,17 @@ export interface BrokerSettings {
     readonly online_payload?: string | undefined
     /** The payload by which an availability topic says that its device is offline. */
     readonly offline_payload?: string | undefined
-    /** A message is no sign of life if this JSON field has the same value as before. "" = each message counts. A watch with a preset or with payloads does not use it. */
+    /** Takes the place of online_payload, as in "payload.state = 'ready'". */
+    readonly online_when?: string | undefined
+    /** Takes the place of offline_payload, as in "payload IN ('lost', 'disconnected')". */
+    readonly offline_when?: string | undefined
+    /** A topic whose last message meets this condition raises an alert, as in "payload.temp > 8". It is the SQL of message rules. */
+    readonly when?: string | undefined
+    /** The time for which the condition has to hold before the alert begins, "1s" to "365d". */
+    readonly for?: string | 0 | undefined
+    /** The condition that ends the alert, as in "payload.temp < 7". "" = it ends with the first value that is fine. */
+    readonly until?: string | undefined
+    /** A message is no sign of life if this JSON field has the same value as before. "" = each message counts. Only a watch of topics with no_message_for uses it. */
     readonly time_field?: string | undefined
     /** The client ids or topic filters that the watch leaves out. */
     readonly except?: ReadonlyArray<string> | undefined

@@ -49,6 +49,17 @@ export const setUpLines = new Slot<() => SetUpLine>()
 /** Buttons above the values of a topic, for administrators. */
 export const topicActions = new Slot<FunctionComponent<{ readonly topic: string }>>()
 
+export interface ChartedValue {
+  readonly topic: string
+  /** The keys within the payload. Undefined for a metric of Sparkplug B. */
+  readonly path: ReadonlyArray<string> | undefined
+  /** The maximum of the last interval, or the last state. */
+  readonly last: number | string | undefined
+}
+
+/** Buttons below each field in the legend of a chart. */
+export const chartActions = new Slot<FunctionComponent<ChartedValue>>()
+
 export interface PublishOption {
   /** Below the core's fields. */
   readonly Fields: FunctionComponent

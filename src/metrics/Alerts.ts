@@ -125,6 +125,8 @@ export class Alerts {
     for (const { clientId, count = 1, kind, message, own, since, subject } of all) {
       const known = this.find(kind, subject, clientId)
       const alert = known ?? this.begin(kind, { subject, clientId }, since ?? this.clock())
+      // A reopened alert must not claim the time in which its cause was gone.
+      if (known === undefined && since !== undefined) alert.startedAt = since
       alert.count = rest.delete(alert) || known === undefined ? count : alert.count + count
       alert.clientId = clientId && shortenedClient(clientId)
       alert.own = own

@@ -191,7 +191,7 @@ describe("the forms of the dashboard", patient, () => {
     assert.hasAllKeys(await stored("watches"), keys.map((key) => `watches.${key}`))
 
     await broker.api("POST", "publish", { topic: "z/door", payload: "open" })
-    await ui.sees("z/door", ui.region("Silent topics"))
+    await ui.sees("z/door", ui.region("Failed topics"))
     await ui.checkAccessibility("watches", { isNarrow: true })
     await ui.press("Forget")
     await ui.confirm("Forget")

@@ -37,6 +37,7 @@ const alertFields = {
     reason: Schema.String,
     advice: Schema.String,
     since: Schema.Finite,
+    values: Schema.optionalKey(Schema.String),
     sequence: Schema.Finite
   }))),
   outage: Schema.optionalKey(Schema.Struct({

@@ -17,6 +17,10 @@ export const clientId = namedArgument("client-id", "The client id of the device"
 export const when = (at: number | null, detail: string | null = null): string =>
   at === null ? "never" : detail === null ? timeText(at) : `${timeText(at)}: ${plain(detail)}`
 
+/** A crash loses what has happened since the device was last written. */
+const recorded = ({ cause }: { readonly cause: string | null }, at: number | null, detail: string | null): string =>
+  at === null ? "none recorded" : `${cause === "broker_crashed" ? "not before " : ""}${when(at, detail)}`
+
 const userState = ({ client_id, disabled }: KeptUser): string =>
   disabled ? "disabled" : client_id === undefined ? "enabled" : `bound to ${plain(client_id)}`
 
@@ -61,8 +65,8 @@ const detailLines = (
     ["note", plain(device.note || "-")],
     ["first seen", when(device.first_seen_at)],
     ["last connect", when(device.connected_at)],
-    ["last message", when(device.last_message_at, device.last_topic)],
-    ["last disconnect", when(device.disconnected_at, device.disconnect_reason)],
+    ["last message", recorded(device, device.last_message_at, device.last_topic)],
+    ["last disconnect", recorded(device, device.disconnected_at, device.disconnect_reason)],
     ["last refusal", when(device.refused_at, device.refusal_reason)],
     ["user", plain(device.user_name ?? "-")],
     ["address", plain(device.address ?? "-")],

@@ -12,7 +12,7 @@ export const devices: Feature = {
   name: "devices",
   settings,
   management,
-  uses: ["alerts", "certificates"],
+  uses: ["alerts", "certificates", "messageRules"],
   records: [deviceLabelKind],
   alerts: { ...ofDevices, ...ofWatches },
   extensions: [
@@ -37,8 +37,10 @@ export const devices: Feature = {
           ofWatches.deviceMissing,
           ofWatches.devicesNotInstalled,
           ofWatches.topicSilent,
+          ofWatches.valueAlarm,
           ofWatches.gatewayOptionOff,
-          ofWatches.watchIncomplete
+          ofWatches.watchIncomplete,
+          ofWatches.watchUnreadable
         ]
       },
       load: () => import("./watches/layer.ts")

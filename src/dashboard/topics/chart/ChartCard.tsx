@@ -2,6 +2,7 @@
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks"
 import type { ChartState, ListedStream } from "../../../manage/streams/api.ts"
 import { valueText } from "../../format/numbers.ts"
+import { chartActions } from "../../slots.ts"
 import { texts } from "../../texts.ts"
 import { Card } from "../../widgets/Card.tsx"
 import { Alert } from "../../widgets/notices.tsx"
@@ -18,7 +19,7 @@ import {
   openTopic,
   removeFromChart
 } from "../address.ts"
-import { nameOf } from "../fields.ts"
+import { nameOf, pathOf } from "../fields.ts"
 import { KeepHistory, streamOf } from "../KeepHistory.tsx"
 import { askToExport } from "./askToExport.tsx"
 import { axesOf, type Axis, type Curve, type Point, valueAtTime } from "./Curve.ts"
@@ -180,6 +181,14 @@ const Legend = ({ leeway, of, pointed }: LegendProps) => (
           : pointed === undefined
           ? <Reading of={(curve.states ?? curve.points).at(-1)} none={t.noValues} />
           : <Reading of={valueAtTime(curve, pointed, leeway)} none={t.noValueThen} />}
+        {chartActions.fills.map((View, index) => (
+          <View
+            key={index}
+            topic={field.topic}
+            path={pathOf(field)}
+            last={curve?.states?.at(-1)?.seen.at(-1) ?? curve?.points.at(-1)?.max}
+          />
+        ))}
       </li>
     ))}
   </ul>

@@ -80,6 +80,8 @@ const DeviceAlerts = ({ device }: Props) => {
 const DeviceSummary = ({ device, hasSession }: Props & { readonly hasSession: boolean }) => {
   const { gateway, login_shared_by, state, tenant, timeline } = device
   const isAway = state === "offline" || state === "refused"
+  // A crash loses what has happened since the device was last written.
+  const recorded = (at: number | null) => at !== null && <>{time(at)}{device.cause === "broker_crashed" && t.orLater}</>
   return (
     <>
       <Cause device={device} />
@@ -92,8 +94,8 @@ const DeviceSummary = ({ device, hasSession }: Props & { readonly hasSession: bo
           [t.gateway, gateway && <ClientLink id={gateway} tenant={tenant} />],
           [t.connectsAs, device.connects_as],
           [t.tags, device.tags.length > 0 && <Tags of={device.tags} />],
-          [t.lastSeen, time(device.last_seen_at) || texts.page.never],
-          [t.lastMessage, time(device.last_message_at)],
+          [t.lastSeen, recorded(device.last_seen_at) || texts.page.never],
+          [t.lastMessage, recorded(device.last_message_at)],
           [t.firstSeen, time(device.first_seen_at)],
           [t.refusedAt, state === "refused" && time(device.refused_at)],
           [t.lastConnect, isAway && time(device.connected_at)],

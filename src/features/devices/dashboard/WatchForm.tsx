@@ -98,26 +98,41 @@ const Matches = ({ of }: { readonly of: OpenDraft }) => {
 const propose = (entered: Draft["entries"]): Draft["entries"] => {
   const { parameters } = route.value
   if (parameters.get("watch") === "devices") return { devices: parameters.get("devices") ?? "", offline_for: "5m" }
+  if (parameters.get("watch") === "values") {
+    return { topics: parameters.get("topics") ?? "", when: parameters.get("when") ?? "", for: "5m" }
+  }
   const preset = entered["preset"] ?? (parameters.get("watch") === "gateway" ? "zigbee2mqtt" : "")
   const topics = Object.entries(presetTopics).find(([name]) => name === preset)?.[1]
   if (topics !== undefined) return { preset, topics, offline_for: "5m" }
-  return entered["online_payload"] || entered["offline_payload"] ? { offline_for: "5m" } : { no_message_for: "2h" }
+  return stateKeys.some((key) => entered[key]) ? { offline_for: "5m" } : { no_message_for: "2h" }
 }
 
-const topicKeys = ["preset", "topics", "online_payload", "offline_payload", "time_field", "max_topics"]
+const stateKeys = ["online_payload", "offline_payload", "online_when", "offline_when"]
+const valueKeys = ["when", "for", "until"]
+const examples = { devices: "meter-*", topics: "sensors/+", when: "payload.temp > 8", until: "payload.temp < 7" }
+
+/** The fields at the top of the form, and those that do not apply. The rest is under "More". */
+const layoutOf = (kind: string | null, watch: OpenDraft) => {
+  const ofTopics = ["preset", ...stateKeys, "time_field"]
+  if (kind === "values") {
+    const foreign = [...ofTopics, "devices", "tags", "offline_for", "no_message_for"]
+    return { selection: ["topics"], alerting: [...valueKeys, "severity"], foreign }
+  }
+  const hasDevices = kind === "devices" || watch.text("preset") !== "none" || watch.text("offline_for") !== "never" ||
+    watch.isEntered("offline_for") || stateKeys.some((key) => watch.text(key) !== "")
+  const alerting = [...hasDevices ? ["offline_for"] : [], "no_message_for", "severity"]
+  return kind === "devices"
+    ? { selection: ["devices", "tags"], alerting, foreign: [...ofTopics, ...valueKeys, "topics", "max_topics"] }
+    : { selection: ["preset", "topics"], alerting, foreign: [...valueKeys, "devices", "tags", "offline_for"] }
+}
 
 const WatchForm = ({ name }: FormProps) => {
-  const isOfDevices = route.value.parameters.get("watch") === "devices"
   const watch = useDraft("watches", name, (entered) => {
     const entries = propose(entered)
     const { devices, tags, topics } = { ...entries, ...entered }
     return { name: nameFor(String(entries["preset"] || topics || tags || devices || "watch")), entries }
   })
-  const hasDevices = isOfDevices || watch.text("preset") !== "none" || watch.text("offline_for") !== "never" ||
-    watch.isEntered("offline_for") || watch.text("offline_payload") !== ""
-  const selection = isOfDevices ? ["devices", "tags"] : ["preset", "topics"]
-  const alerting = [...hasDevices ? ["offline_for"] : [], "no_message_for", "severity"]
-  const foreign = isOfDevices ? topicKeys : ["devices", "tags", "offline_for"]
+  const { alerting, foreign, selection } = layoutOf(route.value.parameters.get("watch"), watch)
   return (
     <Editor
       manual="docs/reference/devices.md#watches"
@@ -125,9 +140,9 @@ const WatchForm = ({ name }: FormProps) => {
       drafts={[watch]}
       removal={t.remove}
     >
-      <Fields of={watch} names={selection} examples={{ devices: "meter-*", topics: "sensors/+" }} />
+      <Fields of={watch} names={selection} examples={examples} />
       <Matches of={watch} />
-      <Fields of={watch} names={alerting} />
+      <Fields of={watch} names={alerting} examples={examples} />
       <NameField of={watch} />
       <MoreFields of={watch} besides={[...selection, ...alerting, ...foreign]} />
     </Editor>

@@ -7,37 +7,40 @@ import { CopyCommand, ctl } from "../../../dashboard/widgets/Copy.tsx"
 import { Action } from "../../../dashboard/widgets/Dialog.tsx"
 import { Badge } from "../../../dashboard/widgets/notices.tsx"
 import { Table } from "../../../dashboard/widgets/Table.tsx"
-import { Text, Time } from "../../../dashboard/widgets/Text.tsx"
+import { Paragraph, Text, Time } from "../../../dashboard/widgets/Text.tsx"
 import { NoChannel } from "../../alerts/dashboard/index.ts"
 import type { ListedWatch, WatchedTopicsPage, WatchList } from "../watches/api.ts"
+import { conditionText, selectionOf } from "../watches/texts.ts"
 
 const t = {
   title: "Watches",
-  none: "No watches. A watch raises an alert when a device or a topic stops.",
+  none: "No watches. A watch raises an alert when a device or a topic stops, or when a value meets a condition.",
   addDevices: "Watch devices",
   addTopics: "Watch topics",
+  addValues: "Watch values",
   addGateway: "Watch a gateway",
   count: (watches: number) => watches === 1 ? "1 watch" : `${numberText(watches)} watches`,
   severity: "Severity",
   notInstalled: "Not installed",
   selects: "Selects",
-  raises: "Alert after",
+  raises: "Alert",
   covers: "Covers",
-  failed: "Missing",
-  lateTopics: "Silent topics",
+  failed: "Failed",
+  lateTopics: "Failed topics",
   topic: "Topic",
-  since: "No message since",
+  state: "State",
+  silent: "Silent",
+  since: "Last message",
   forget: { verb: "Forget", title: "Forget this topic?", effect: "It is watched again from its next message." }
 }
 
-const selectionOf = ({ devices, except, tags, topics }: ListedWatch): string =>
-  [...devices, ...tags.map((tag) => `tag ${tag}`), ...topics, ...except.map((one) => `not ${one}`)].join(", ")
+const limitsOf = ({ no_message_for_seconds: silent, offline_for_seconds: offline, values }: ListedWatch): string =>
+  values !== undefined
+    ? conditionText(values, spanText)
+    : [offline && `${spanText(offline)} offline`, silent && `${spanText(silent)} without a message`].filter(Boolean)
+      .join(", or ")
 
-const limitsOf = ({ no_message_for_seconds: silent, offline_for_seconds: offline }: ListedWatch): string =>
-  [offline && `${spanText(offline)} offline`, silent && `${spanText(silent)} without a message`].filter(Boolean)
-    .join(", or ")
-
-const subjectOf = ({ topics }: ListedWatch) => topics.length > 0 ? "topics" : "devices"
+const subjectOf = ({ topics, values }: ListedWatch) => values ? "values" : topics.length > 0 ? "topics" : "devices"
 
 export const Watches = () => {
   const response = useLive<WatchList>("watches")
@@ -50,7 +53,11 @@ export const Watches = () => {
           <AddButton isMinor verb={t.addDevices} parameters={{ watch: "devices" }} />
           <AddButton isMinor verb={t.addGateway} parameters={{ watch: "gateway" }} />
           <AddButton isMinor verb={t.addTopics} parameters={{ watch: "topics" }} />
+          <AddButton isMinor verb={t.addValues} parameters={{ watch: "values" }} />
         </div>
+        {watches?.map(({ name, unreadable }) =>
+          unreadable && <Paragraph key={name} class="note warn" of={unreadable} />
+        )}
         {(watches?.length ?? 0) > 0 && (
           <div class="watch-hint">
             <NoChannel />
@@ -68,7 +75,7 @@ export const Watches = () => {
               cell: (row) => <FormLink name={row.name} parameters={{ watch: subjectOf(row) }} />
             },
             { title: t.selects, cell: (row) => <Text of={selectionOf(row)} /> },
-            { title: t.raises, cell: limitsOf },
+            { title: t.raises, cell: (row) => <Text of={limitsOf(row)} /> },
             { title: t.severity, cell: (row) => row.severity },
             {
               title: t.covers,
@@ -104,12 +111,14 @@ const LateTopics = () => {
         <CopyCommand text={ctl("watches", "topics", "--late")} />
       </div>
       <Table
+        stacks
         response={response}
         rows={response.value?.topics}
-        keyOf={(row) => row.topic}
+        keyOf={(row) => `${row.watches.join()} ${row.topic}`}
         empty=""
         columns={[
           { title: t.topic, cell: (row) => <Text of={row.topic} /> },
+          { title: t.state, cell: (row) => <Text of={row.values ?? t.silent} /> },
           { title: t.since, cell: (row) => <Time at={row.silent_since} /> }
         ]}
         actions={({ topic }) => <Action words={t.forget} subject={topic} run={() => forget(topic)} />}

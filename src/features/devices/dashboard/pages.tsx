@@ -1,6 +1,7 @@
 // Turns the page of clients into the page of devices.
-import { clientRecords, clientsAdditions, clientSections } from "../../../dashboard/slots.ts"
+import { chartActions, clientRecords, clientsAdditions, clientSections } from "../../../dashboard/slots.ts"
 import { changePart } from "../../../dashboard/state/parts.ts"
+import { AlertMeWhen } from "./AlertMeWhen.tsx"
 
 changePart("clients", {
   title: "Devices",
@@ -11,3 +12,4 @@ changePart("clients", {
 clientsAdditions.add(async () => (await import("./clientsAddition.tsx")).clientsAddition)
 clientRecords.add(async () => (await import("./DeviceSummary.tsx")).useDeviceRecord)
 clientSections.add(async () => (await import("./Traffic.tsx")).TrafficOfDevice)
+chartActions.add(AlertMeWhen)

@@ -84,6 +84,7 @@ export const deviceTexts = {
   justNow: "just now",
   firstSeen: "First seen",
   lastMessage: "Last message",
+  orLater: " or later",
   lastTopic: "Last topic",
   lastConnect: "Last connect",
   refusedAt: "Last refusal",

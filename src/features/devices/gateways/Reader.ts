@@ -1,5 +1,7 @@
 // The contract of a reader, which turns the messages of one kind of gateway into reports.
 import type { Message } from "../../../mqtt/Message.ts"
+import type { Will } from "../../../mqtt/Packet.ts"
+import type { OnUnreadable } from "../watches/values/MessageCondition.ts"
 import type { Report } from "./Report.ts"
 
 export interface Change extends Partial<Report> {
@@ -16,6 +18,9 @@ export interface Reports {
   forget(id: string): void
   /** Forgets the other sensors of this gateway. */
   keepOnly(gateway: string, ids: ReadonlySet<string>): void
+  /** The will of the connection that has sent the message, if that client is connected to this node. */
+  willOf(message: Message): Will | undefined
+  readonly onUnreadable: OnUnreadable
 }
 
 export interface Reader {

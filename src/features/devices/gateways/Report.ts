@@ -24,6 +24,10 @@ export const Report = Schema.Struct({
   name: Schema.optional(Schema.String),
   /** The last time field of a sensor, or the bdSeq of an edge node. */
   stamp: Schema.optional(Schema.String),
+  /** The bdSeq in the will of the connection that has sent the last birth. */
+  will_stamp: Schema.optional(Schema.String),
+  /** True if the gateway is set not to report this sensor as offline. */
+  is_unmonitored: Schema.optional(Schema.Boolean),
   /** Numbers the births of an edge node. A device has the number under which it was last heard. */
   birth: Schema.optional(Schema.Finite),
   /** The node to which a gateway is connected. A gateway behind a bridge has none. */
@@ -52,13 +56,3 @@ export const movedTo = (report: Report, at: number): Report => {
 /** In a takeover, the will and the new birth can share a millisecond. */
 export const isLater = (one: Report, other: Report): boolean =>
   (one.order - other.order || Number(one.is_online) - Number(other.is_online)) > 0
-
-/** Sensors share the table of watched topics. No topic contains U+0000, and no wildcard matches the $. */
-const prefix = "$\0"
-
-export const sensorKey = (id: string): string => prefix + id
-
-export const isSensorKey = (key: string): boolean => key.startsWith(prefix)
-
-/** The topic, or the id of the sensor. */
-export const nameOfKey = (key: string): string => isSensorKey(key) ? key.slice(prefix.length) : key

@@ -6,24 +6,28 @@ import { getOrInsert } from "../../../base/std/collections.ts"
 import { isOfClient, isReservedClientId } from "../../../config/sessionIds.ts"
 import { nodeName, type Parts } from "../../../manage/server/NodeParts.ts"
 import type { Message } from "../../../mqtt/Message.ts"
+import type { Will } from "../../../mqtt/Packet.ts"
 import { listsSensors, type WatchSettings } from "../settings/watches.ts"
 import type { Cause } from "../state/causes.ts"
 import { joinDrops } from "../state/flapping.ts"
+import { nameOfKey, sensorKey } from "../watches/keys.ts"
+import type { CompileCondition, OnUnreadable } from "../watches/values/MessageCondition.ts"
 import type { WatchedTopics } from "../watches/WatchedTopics.ts"
 import { availabilityReader } from "./availability.ts"
 import type { Change, Reader, Reports } from "./Reader.ts"
-import { nameOfKey, type Report, sensorKey } from "./Report.ts"
+import type { Report } from "./Report.ts"
 import { Sensor } from "./Sensor.ts"
 import { sparkplugReader } from "./sparkplug.ts"
 import { zigbee2mqttReader } from "./zigbee2mqtt.ts"
 
-type Needs = Parts<"clusteredNode" | "currentSettings" | "retainer" | "scheduler" | "startedAt">
+type Needs = Parts<"clusteredNode" | "currentSettings" | "retainer" | "scheduler" | "sessions" | "startedAt">
 
 const presets = { zigbee2mqtt: zigbee2mqttReader, sparkplug: sparkplugReader }
 
-const readersOf = (watch: WatchSettings): ReadonlyArray<Reader> => {
+const readersOf = (watch: WatchSettings, compile: CompileCondition): ReadonlyArray<Reader> => {
   const { preset, topics } = watch
-  return preset === "none" ? [availabilityReader(watch)] : topics.map((filter) => presets[preset](filter.slice(0, -1)))
+  if (preset === "none") return [availabilityReader(watch, compile)]
+  return topics.map((filter) => presets[preset](filter.slice(0, -1), watch))
 }
 
 const wentOffline = ({ drops = 0, drops_since = 0, gateway, offline_at }: Report, now: number): Partial<Report> => {
@@ -37,6 +41,7 @@ const wentOffline = ({ drops = 0, drops_since = 0, gateway, offline_at }: Report
 }
 
 export class Sensors implements Reports {
+  readonly onUnreadable: OnUnreadable
   private readonly topics: WatchedTopics
   private readonly node: Needs
   /** By name: since when this node misses the node of a gateway. */
@@ -46,8 +51,11 @@ export class Sensors implements Reports {
   private readonly lists = new Map<string, ReadonlySet<string>>()
   /** The publisher of the message that is being read. Undefined for a retained one. */
   private publisher: string | undefined
+  /** The retained message that is being read. */
+  private retained: Message | undefined
 
-  constructor(topics: WatchedTopics, node: Needs) {
+  constructor(topics: WatchedTopics, node: Needs, onUnreadable: OnUnreadable) {
+    this.onUnreadable = onUnreadable
     this.topics = topics
     this.node = node
   }
@@ -61,13 +69,12 @@ export class Sensors implements Reports {
     return [...this.node.clusteredNode?.links.peers.keys() ?? []].every((name) => nodeName(this.node) < name)
   }
 
-  configure(watches: ReadonlyArray<WatchSettings>): void {
-    this.readers = watches.filter(listsSensors).flatMap(readersOf)
+  configure(watches: ReadonlyArray<WatchSettings>, compile: CompileCondition): void {
+    this.readers = watches.filter(listsSensors).flatMap((watch) => readersOf(watch, compile))
   }
 
   /** On the packet path. */
   count(message: Message): void {
-    this.topics.count(message)
     this.publisher = message.publisher
     for (const reader of this.readers) reader.read(message, this)
     this.publisher = undefined
@@ -77,11 +84,29 @@ export class Sensors implements Reports {
     for (const reader of this.readers) {
       for (const filter of reader.retained) {
         for (const cursor = this.node.retainer.cursor(filter); !cursor.done; yield 10) {
-          const message = cursor.next(20)
-          if (message) reader.read(message, this)
+          this.retained = cursor.next(20) || undefined
+          if (this.retained !== undefined) reader.read(this.retained, this)
+          this.retained = undefined
         }
       }
     }
+  }
+
+  willOf({ publisher, receivedAt }: Message): Will | undefined {
+    const session = this.node.sessions.get(publisher)
+    return (session?.client?.connectedAt ?? Infinity) <= receivedAt ? session?.lastWill?.content : undefined
+  }
+
+  /** A retained message may be older than a message without RETAIN, or be the will of a client that has returned. */
+  private unlessOutdated(change: Change, former: Report | undefined): Change {
+    const { node: { scheduler, sessions }, retained } = this
+    if (retained === undefined) return change
+    const { is_online, stamp: _, ...rest } = change
+    if ((former?.order ?? 0) >= Math.floor(scheduler.clock.toSystemTime(retained.receivedAt))) return rest
+    const session = is_online === false ? sessions.get(retained.publisher) : undefined
+    const hasReturned = (session?.client?.connectedAt ?? -Infinity) >= retained.receivedAt &&
+      session?.lastWill?.content?.topic === retained.topic
+    return hasReturned ? { ...change, is_online: true } : change
   }
 
   get(id: string): Report | undefined {
@@ -116,10 +141,11 @@ export class Sensors implements Reports {
     for (const { report, topic } of this.topics.all.values()) if (report !== undefined) yield [nameOfKey(topic), report]
   }
 
-  put(id: string, { isHeard = false, isPublisher = false, ...fields }: Change): void {
+  put(id: string, change: Change): void {
     const { publisher, node: { scheduler: { clock, now } } } = this
     const key = sensorKey(id)
     const row = this.topics.all.get(key)
+    const { isHeard = false, isPublisher = false, ...fields } = this.unlessOutdated(change, row?.report)
     const isLive = publisher !== undefined
     if (isReservedClientId(id) || (!isLive && row !== undefined && (isPublisher || row.report === undefined))) return
     const former: Report = row?.report ??

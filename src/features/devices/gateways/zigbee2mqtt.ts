@@ -22,10 +22,17 @@ const isOnline = (message: Message): boolean | undefined => {
   return state === "online" ? true : state === "offline" ? false : undefined
 }
 
+/** The option of the device comes first, then that for all devices, and then the general one. */
+const isMonitored = (config: unknown, device?: unknown): boolean => {
+  const general = fieldOf(config, "availability")
+  const own = fieldOf(device, "availability") ?? fieldOf(fieldOf(config, "device_options"), "availability")
+  return Boolean(own ?? fieldOf(general, "enabled") ?? general)
+}
+
+const devicesIn = (config: unknown): ReadonlyArray<unknown> => Object.values(fieldOf(config, "devices") ?? {})
+
 const optionsOff = (config: unknown): ReadonlyArray<string> => {
-  const availability = fieldOf(config, "availability")
-  const hasAvailability = Boolean(fieldOf(availability, "enabled") ?? availability) ||
-    Object.values(fieldOf(config, "devices") ?? {}).some((device) => Boolean(fieldOf(device, "availability")))
+  const hasAvailability = isMonitored(config) || devicesIn(config).some((device) => isMonitored(config, device))
   const advanced = fieldOf(config, "advanced")
   return [
     ...hasAvailability ? [] : ["availability"],
@@ -43,22 +50,41 @@ export const neededOptions = ({ silentMillis }: WatchSettings, lacks: ReadonlyAr
   ).flatMap(([option, text]) => lacks.includes(option) ? [text] : [])
 
 /** `base` ends with a slash. */
-export const zigbee2mqttReader = (base: string): Reader => {
+export const zigbee2mqttReader = (base: string, watch: WatchSettings): Reader => {
   const gateway = `${base}bridge`
+  /** Other clients wait while a list is read. This many entries are enough to fill the watch. */
+  const mostDevices = 1_000 + watch.maxTopics
+  /** The names of the sensors whose availability is off, as of the last settings. */
+  let unmonitored: ReadonlySet<unknown> = new Set()
   /** The will of a former connection can come after the new "online". Later messages correct that. */
   const alive = { is_online: true, isHeard: true, isPublisher: true }
 
   const readList = (list: unknown, reports: Reports): void => {
     if (!Array.isArray(list)) return
     const ids = new Set<string>()
-    for (const device of list) {
+    for (const device of list.slice(0, mostDevices)) {
       const name = fieldOf(device, "friendly_name")
       const isLeftOut = fieldOf(device, "type") === "Coordinator" || fieldOf(device, "disabled") === true
       if (typeof name !== "string" || name === "bridge" || isLeftOut) continue
-      if (reports.get(base + name) === undefined) reports.put(base + name, { gateway, name })
+      if (reports.get(base + name) === undefined) {
+        reports.put(base + name, { gateway, name, is_unmonitored: unmonitored.has(name) || undefined })
+      }
       if (reports.get(base + name) !== undefined) ids.add(base + name)
     }
-    reports.keepOnly(gateway, ids)
+    if (list.length <= mostDevices) reports.keepOnly(gateway, ids)
+  }
+
+  const readSettings = (config: unknown, reports: Reports): void => {
+    reports.put(gateway, { lacks: optionsOff(config) })
+    const devices = devicesIn(config).slice(0, mostDevices)
+    const nameOf = (device: unknown) => fieldOf(device, "friendly_name")
+    unmonitored = new Set(devices.filter((device) => !isMonitored(config, device)).map(nameOf))
+    for (const name of devices.map(nameOf).filter((one) => typeof one === "string")) {
+      const [known, is_unmonitored] = [reports.get(base + name), unmonitored.has(name) || undefined]
+      if (known?.gateway === gateway && known.is_unmonitored !== is_unmonitored) {
+        reports.put(base + name, { is_unmonitored })
+      }
+    }
   }
 
   const readSensor = (message: Message, reports: Reports): void => {
@@ -68,19 +94,22 @@ export const zigbee2mqttReader = (base: string): Reader => {
     if (known?.gateway !== gateway) return
     if (id !== topic) {
       const is_online = isOnline(message)
-      if (is_online !== undefined) reports.put(id, { is_online, isHeard: is_online && !known.is_online })
-      return
+      if (is_online === undefined) return reports.onUnreadable(watch.name, message, "it is neither online nor offline")
+      // The next state may be a cached one that this broker has missed.
+      return reports.put(id, is_online ? { is_online, isHeard: !known.is_online } : { is_online, stamp: undefined })
     }
     reports.put(gateway, alive)
     const stamp = stampOf(message, "last_seen")
     if (stamp !== undefined && stamp === known.stamp) return
-    // A retained "offline" outlasts the option that has sent it.
-    const is_online = known.is_online || reports.get(gateway)?.lacks?.includes("availability") === true
+    // The gateway says "online" only at a change, which the broker may have missed. A retained "offline" also outlasts
+    // the option that has sent it.
+    const is_online = known.is_online || (stamp !== undefined && known.stamp !== undefined) ||
+      known.is_unmonitored === true || reports.get(gateway)?.lacks?.includes("availability") === true
     reports.put(id, { stamp, is_online, isHeard: is_online })
   }
 
   return {
-    retained: [`${gateway}/state`, `${gateway}/devices`, `${base}#`],
+    retained: [`${gateway}/state`, `${gateway}/info`, `${gateway}/devices`, `${base}#`],
     read(message, reports) {
       if (!message.topic.startsWith(base) || message.payloadLength === 0) return
       switch (message.topic.slice(base.length)) {
@@ -94,7 +123,7 @@ export const zigbee2mqttReader = (base: string): Reader => {
           return readList(readRoundedJson(textOf(message, largestList)), reports)
         case "bridge/info": {
           const config = fieldOf(readRoundedJson(textOf(message, largestList)), "config")
-          return config === undefined ? undefined : reports.put(gateway, { lacks: optionsOff(config) })
+          return config === undefined ? undefined : readSettings(config, reports)
         }
         default:
           return readSensor(message, reports)

@@ -2,7 +2,7 @@
 import type { SettingsDeclaration } from "../../../config/SettingsDeclaration.ts"
 import { devices } from "./devices.ts"
 import { watchErrors, watchWarnings } from "./watchErrors.ts"
-import { watches } from "./watches.ts"
+import { hasConditions, watches } from "./watches.ts"
 
 declare module "../../../config/Settings.ts" {
   interface Settings {
@@ -17,5 +17,6 @@ export const settings: SettingsDeclaration = {
     watches: { ...watches, category: "Operation", place: ["store", 40] }
   }),
   warnings: ({ watches }) => watches.flatMap(watchWarnings),
-  errors: ({ watches }) => watchErrors(watches)
+  errors: ({ watches }) => watchErrors(watches),
+  fileChecks: { isNeeded: hasConditions, load: () => import("./fileChecks.ts") }
 }

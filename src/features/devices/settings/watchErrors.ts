@@ -9,16 +9,21 @@ type WatchError = readonly [keys: ReadonlyArray<string>, message: string]
 const presetFilters = { zigbee2mqtt: /^[^+]+\/#$/, sparkplug: /^(?:[^+]*\/)?spBv1\.0\/(?:[^+/]+\/)?#$/ }
 
 const sensorError = (
-  { offlineMillis, offlinePayload, onlinePayload, preset, topics }: WatchSettings
+  { offlineMillis, offlinePayload, offlineWhen, onlinePayload, onlineWhen, preset, topics }: WatchSettings
 ): WatchError | undefined => {
-  const payloads = ["online_payload", "offline_payload"]
+  const payloads = ["online_payload", "offline_payload", "online_when", "offline_when"]
   if (preset === "none") {
-    if (new Set(["", onlinePayload, offlinePayload]).size < 3) {
+    if (onlineWhen + offlineWhen !== "") {
+      if (new Set(["", onlineWhen, offlineWhen]).size < 3 || onlinePayload + offlinePayload !== "") {
+        return [payloads, "expected two different conditions, online_when and offline_when, and no payloads"]
+      }
+    } else if (new Set(["", onlinePayload, offlinePayload]).size < 3) {
       return [payloads, "expected two different payloads: online_payload and offline_payload"]
     }
     if (topics.length === 0) return [["topics"], "missing: the filters of the availability topics"]
-  } else if (onlinePayload + offlinePayload !== "") return [payloads, "a watch has a preset or payloads, not both"]
-  else if (topics.length === 0 || !topics.every((filter) => presetFilters[preset].test(filter))) {
+  } else if (onlinePayload + offlinePayload + onlineWhen + offlineWhen !== "") {
+    return [payloads, "a watch has a preset or payloads, not both"]
+  } else if (topics.length === 0 || !topics.every((filter) => presetFilters[preset].test(filter))) {
     return [["topics"], `this preset needs topics such as "${presetTopics[preset]}", without +`]
   }
   return offlineMillis === Infinity
@@ -26,12 +31,21 @@ const sensorError = (
     : undefined
 }
 
+const valueError = (watch: WatchSettings, hasSensors: boolean): WatchError | undefined => {
+  const { forMillis, offlineMillis, silentMillis, topics, until, when } = watch
+  if (when === "") return until === "" && forMillis === 0 ? undefined : [["until", "for"], "needs a condition in when"]
+  if (topics.length === 0) return [["topics"], "missing: the filters of the topics whose values it watches"]
+  return hasSensors || Math.min(offlineMillis, silentMillis) < Infinity
+    ? [["when"], "a watch looks at values or at missing messages, not both. Make two watches"]
+    : undefined
+}
+
 const errorOf = (watch: WatchSettings): WatchError | undefined => {
   const { devices, except, name, offlineMillis, silentMillis, tags, topics } = watch
   const hasDevices = devices.length + tags.length > 0
   if (!/^[\w-]{1,64}$/.test(name)) return [[], "a watch's name has 1 to 64 letters a-z, digits, - and _"]
-  const hasSensors = listsSensors(watch) || watch.onlinePayload !== ""
-  const error = hasSensors ? sensorError(watch) : undefined
+  const hasSensors = listsSensors(watch) || watch.onlinePayload + watch.onlineWhen !== ""
+  const error = valueError(watch, hasSensors) ?? (hasSensors ? sensorError(watch) : undefined)
   if (error !== undefined) return error
   if (topics.length === 0) {
     if (!hasDevices) return [["devices", "tags", "topics"], "missing: a watch needs devices, tags or topics"]
@@ -43,7 +57,9 @@ const errorOf = (watch: WatchSettings): WatchError | undefined => {
   if (!hasSensors && offlineMillis !== Infinity) {
     return [["offline_for"], "only for devices. Topics take no_message_for"]
   }
-  if (!hasSensors && silentMillis === Infinity) return [["no_message_for"], "missing: a watch of topics needs it"]
+  if (!hasSensors && silentMillis === Infinity && watch.when === "") {
+    return [["no_message_for"], "missing: a watch of topics needs it, or a condition in when"]
+  }
   return except.every(isPlainFilter) ? undefined : [["except"], "expected topic filters"]
 }
 

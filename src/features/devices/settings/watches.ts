@@ -1,10 +1,12 @@
-// `[watches.<name>]`: alerts for devices and topics that have stopped.
+// `[watches.<name>]`: alerts for devices and topics that have stopped, and for values that meet a condition.
 import { isPlainFilter } from "../../../config/sections/streams.ts"
 import { choice, duration, integer, text, textList } from "../../../config/settingCodecs.ts"
 import { defaultsOf, type Named, namedSection, setting, tableCodec, type ValuesOf } from "../../../config/table.ts"
 
 const filters = textList(`topic filters such as "sensors/+", without a prefix such as $share/`, isPlainFilter)
 const limit = duration("1s", "365d", "never")
+
+const condition = text("a condition in SQL")
 
 const presets = ["none", "zigbee2mqtt", "sparkplug"] as const
 
@@ -23,9 +25,20 @@ const fields = {
     The payload by which an availability topic says that its device is online. Each topic becomes a device in the list.`,
   offlinePayload: setting("offline_payload", "Payload for offline", text("a payload"), "")`
     The payload by which an availability topic says that its device is offline.`,
+  onlineWhen: setting("online_when", "Condition for online", condition, "")`
+    Takes the place of online_payload, as in "payload.state = 'ready'".`,
+  offlineWhen: setting("offline_when", "Condition for offline", condition, "")`
+    Takes the place of offline_payload, as in "payload IN ('lost', 'disconnected')".`,
+  when: setting("when", "Alert when", condition, "")`
+    A topic whose last message meets this condition raises an alert, as in "payload.temp > 8". It is the SQL of message
+    rules.`,
+  forMillis: setting("for", "For", duration("1s", "365d", "0s"), "0s")`
+    The time for which the condition has to hold before the alert begins, {range}.`,
+  until: setting("until", "Until", condition, "")`
+    The condition that ends the alert, as in "payload.temp < 7". "" = it ends with the first value that is fine.`,
   timeField: setting("time_field", "Time field", text("the name of a JSON field"), "last_seen")`
-    A message is no sign of life if this JSON field has the same value as before. "" = each message counts. A watch with
-    a preset or with payloads does not use it.`,
+    A message is no sign of life if this JSON field has the same value as before. "" = each message counts. Only a watch of
+    topics with no_message_for uses it.`,
   except: setting("except", "Exceptions", textList("client ids or topic filters"), [])`
     The client ids or topic filters that the watch leaves out.`,
   offlineMillis: setting("offline_for", "Offline for", limit, "never")`
@@ -47,13 +60,20 @@ export const watches = namedSection({
   hasUniformTables: true,
   isLive: true,
   explanation: `
-    A watch raises an alert when a device or a topic stops (docs/reference/devices.md). Each table [watches.NAME] needs
-    devices, tags or topics, and offline_for or no_message_for.`,
+    A watch raises an alert when a device or a topic stops, or when a value meets a condition (docs/reference/devices.md).
+    Each table [watches.NAME] needs devices, tags or topics, and offline_for, no_message_for or when.`,
   fields
 }, tableCodec(fields, watchDefaults))
 
 export type WatchSettings = Named<ValuesOf<typeof fields>>
 
 /** True if the watch turns its topics into devices. */
-export const listsSensors = ({ offlinePayload, preset }: WatchSettings): boolean =>
-  preset !== "none" || offlinePayload !== ""
+export const listsSensors = ({ offlinePayload, offlineWhen, preset }: WatchSettings): boolean =>
+  preset !== "none" || offlinePayload !== "" || offlineWhen !== ""
+
+/** The conditions that are set, with their keys. */
+export const conditionsOf = ({ offlineWhen, onlineWhen, until, when }: WatchSettings) =>
+  Object.entries({ when, until, online_when: onlineWhen, offline_when: offlineWhen }).filter(([, sql]) => sql !== "")
+
+export const hasConditions = ({ watches }: { readonly watches: ReadonlyArray<WatchSettings> }): boolean =>
+  watches.some((watch) => conditionsOf(watch).length > 0)

@@ -21,8 +21,10 @@ export interface Failure {
   /** The tenant of the client, or that of the mount point in which a topic or a sensor is. */
   readonly tenant: TenantKey | undefined
   readonly watch: Pick<WatchSettings, "name" | "severity">
-  readonly state: State
-  readonly cause: Cause
+  readonly state: State | "in_alarm"
+  readonly cause: Cause | "condition_met"
+  /** As in "payload.temp is 9.5". */
+  readonly values?: string | undefined
   readonly since: number
   /** The name that the operator has set. */
   readonly name: string | null
@@ -159,8 +161,9 @@ export class Failures {
     const affected = members.toSorted((one, other) => (other.sequence ?? 0) - (one.sequence ?? 0))
       .slice(0, maxAffected).map((one) => this.affectedOf(one, around))
     const { name: watch, severity } = first.watch
+    const many = counted(members.length, this.noun)
     const message = [
-      `The watch ${watch} misses ${counted(members.length, this.noun)}.`,
+      `The watch ${watch} ${first.state === "in_alarm" ? `has ${many} in alarm` : `misses ${many}`}.`,
       ...common.length === 0 ? [] : [`In common: ${common.map(({ by, value }) => `${by} ${value}`).join(", ")}.`],
       `The latest: ${affected.slice(0, namedInMessage).map(({ name, subject }) => name ?? subject).join(", ")}.`
     ].join(" ")
@@ -182,8 +185,8 @@ export class Failures {
   }
 
   private affectedOf({ failure, sequence }: Member, { toSystemTime }: Surroundings): Affected {
-    const { cause, key, name, since, state } = failure
-    const { text } = causes[cause]
+    const { cause, key, name, since, state, values } = failure
+    const text = cause === "condition_met" ? "it meets the condition of its watch" : causes[cause].text
     return {
       subject: shownClient(key),
       name,
@@ -191,6 +194,7 @@ export class Failures {
       cause,
       reason: `${text.charAt(0).toUpperCase()}${text.slice(1)}.`,
       advice: this.adviceFor(failure),
+      ...values !== undefined && { values: `${values}.` },
       since: Math.round(toSystemTime(since)),
       sequence: sequence ?? 0
     }
@@ -198,7 +202,8 @@ export class Failures {
 
   /** The broker knows nothing about the sender of a silent topic. */
   private adviceFor({ cause, clientId }: Failure): string {
-    return clientId === undefined && cause === "no_message" ? this.kind.advice : causes[cause].advice
+    const isOfTopic = cause === "condition_met" || (clientId === undefined && cause === "no_message")
+    return isOfTopic ? this.kind.advice : causes[cause].advice
   }
 }
 

@@ -12,6 +12,8 @@ export const timeText = ({ scheduler }: Parts<"scheduler">, at: number): string 
 
 export interface Moment {
   readonly now: number
+  /** False while a linked node has not told what it knows. */
+  readonly isSure: boolean
   /** See `Uptime.cutoff`. */
   readonly cutoff: (limit: number) => number
 }

@@ -14,6 +14,7 @@ import { loader, recordState, watchedTopicsKind, watchStateKind } from "../../..
 import { Report } from "../gateways/Report.ts"
 import { Placement } from "./Failures.ts"
 import { Enrolled } from "./Roster.ts"
+import { Reading } from "./values/Reading.ts"
 import { topicEvents, type TopicRow, topicRow, type WatchedTopics } from "./WatchedTopics.ts"
 
 const Times = Schema.Array(Schema.Tuple([Schema.String, Schema.Finite]))
@@ -25,14 +26,17 @@ const State = Schema.Struct({
   expected: Times,
   failed_devices: Placements,
   failed_topics: Placements,
+  failed_values: Schema.optionalKey(Placements),
   roster: Schema.Array(Schema.Tuple([Schema.String, Enrolled]))
 })
 type WatchState = typeof State.Type
 type ListName = Exclude<keyof WatchState, "runs">
-type Lists = { readonly [Name in ListName]: ReadonlyArray<ReadonlyMap<string, WatchState[Name][number][1]>> }
+type Lists = {
+  readonly [Name in ListName]: ReadonlyArray<ReadonlyMap<string, NonNullable<WatchState[Name]>[number][1]>>
+}
 
 const stateCodec = jsonCodec(State)
-const Detail = Schema.optionalKey(Schema.Union([Schema.String, Report]))
+const Detail = Schema.optionalKey(Schema.Union([Schema.String, Report, Reading]))
 const topicsCodec = jsonCodec(
   Schema.Array(Schema.Tuple([Schema.String, Schema.Literals(topicEvents), Schema.Finite, Detail]))
 )

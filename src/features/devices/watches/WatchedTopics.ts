@@ -1,7 +1,7 @@
 // The topics that watches cover, each with the time of its last message. Plain code. In a cluster, each node knows all
 // of them: nodes exchange a topic when it is new, forgotten or due, and the later event wins. A forgotten topic leaves
 // a tombstone, so that neither another node nor its retained message brings it back.
-// The table also holds the sensors of gateways/Sensors.ts, under keys that are no topics.
+// The table also holds the sensors of gateways/Sensors.ts and the readings of values/ValueWatches.ts (keys.ts).
 // Invariant: each topic matches a watch, and `held` of a watch has its topics without the tombstones.
 import type { Work } from "../../../base/otp/inSlices.ts"
 import { sameMillis } from "../../../base/otp/SteadyClock.ts"
@@ -11,10 +11,12 @@ import type { Retainer } from "../../../broker/retain/Retainer.ts"
 import { tenantOfTopic } from "../../../config/tenantNames.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import { stampOf } from "../gateways/payloads.ts"
-import { isLater, isSensorKey, movedTo, nameOfKey, type Report } from "../gateways/Report.ts"
+import { isLater, movedTo, type Report } from "../gateways/Report.ts"
 import { longestText } from "../DeviceRecord.ts"
-import { listsSensors, type WatchSettings } from "../settings/watches.ts"
+import type { WatchSettings } from "../settings/watches.ts"
+import { isSensorKey, nameOfKey, prefixOfKey, prefixOfWatch } from "./keys.ts"
 import { topicSelector } from "./selection.ts"
+import type { Reading } from "./values/Reading.ts"
 
 /** "retained": the watch has found a retained message at that time, and has seen no message since. */
 export const topicEvents = ["message", "retained", "forgotten"] as const
@@ -23,11 +25,14 @@ type TopicEvent = (typeof topicEvents)[number]
 /** The time is on the broker's clock in the store, and an age between nodes. */
 export type TopicRow = readonly [topic: string, event: TopicEvent, time: number, detail?: Detail | undefined]
 
-/** The stamp of a topic, or the report of a sensor. */
-type Detail = string | Report
+/** The stamp of a topic, the report of a sensor, or the reading of a value. */
+type Detail = string | Report | Reading
 
-export const topicRow = ({ event, report, stamp, topic }: WatchedTopic, time: number): TopicRow => {
-  const detail = report ?? stamp
+const isReport = (detail: Detail | undefined): detail is Report => typeof detail === "object" && "is_online" in detail
+const isReading = (detail: Detail | undefined): detail is Reading => typeof detail === "object" && !isReport(detail)
+
+export const topicRow = ({ event, reading, report, stamp, topic }: WatchedTopic, time: number): TopicRow => {
+  const detail = report ?? reading ?? stamp
   return detail === undefined ? [topic, event, time] : [topic, event, time, detail]
 }
 
@@ -41,10 +46,13 @@ export interface WatchedTopic {
   timeField: string
   stamp: string | undefined
   report: Report | undefined
+  reading: Reading | undefined
 }
 
-interface TopicWatch {
+export interface TopicWatch {
   readonly settings: WatchSettings
+  /** The beginning of its keys. */
+  readonly prefix: string
   readonly selector: RegExp
   readonly held: BoundedMap<string, true>
 }
@@ -55,12 +63,16 @@ const maxVictims = 16
 
 const isFull = ({ held, settings }: TopicWatch): boolean => held.size >= settings.maxTopics
 
+export const isBreached = (one: Pick<WatchedTopic, "reading"> | undefined): boolean =>
+  one?.reading?.breach !== undefined
+
 const timeFieldOf = (covering: ReadonlyArray<TopicWatch>): string =>
   covering.find(({ settings }) => settings.timeField !== "")?.settings.timeField ?? ""
 
 /** A transfer makes a time a little later, which must not add up. */
 const replaces = (known: WatchedTopic, event: TopicEvent, at: number, detail: Detail | undefined): boolean => {
-  if (typeof detail === "object" && known.report !== undefined) return isLater(detail, known.report)
+  if (isReport(detail) && known.report !== undefined) return isLater(detail, known.report)
+  if (isReading(detail) && known.reading !== undefined) return detail.order > known.reading.order
   if (known.event === "retained") return event !== "retained" || at < known.at
   // One node has seen the message, and the other one its repetition.
   if (detail !== undefined && detail === known.stamp) return at < known.at
@@ -92,6 +104,7 @@ export class WatchedTopics {
     this.watches = watches.filter(({ topics }) => topics.length > 0)
       .map((settings) => ({
         settings,
+        prefix: prefixOfWatch(settings),
         selector: topicSelector(settings.topics, settings.except),
         held: this.newTable()
       }))
@@ -105,10 +118,8 @@ export class WatchedTopics {
   }
 
   covering(topic: string): ReadonlyArray<TopicWatch> {
-    const name = nameOfKey(topic)
-    return this.watches.filter(({ selector, settings }) =>
-      listsSensors(settings) === isSensorKey(topic) && selector.test(name)
-    )
+    const [name, own] = [nameOfKey(topic), prefixOfKey(topic)]
+    return this.watches.filter(({ prefix, selector }) => prefix === own && selector.test(name))
   }
 
   /** On the packet path. */
@@ -126,8 +137,8 @@ export class WatchedTopics {
       if (this.unsaved === "nothing") this.unsaved = "times"
       return
     }
-    for (const { selector, settings } of this.watches) {
-      if (listsSensors(settings) || !selector.test(topic)) continue
+    for (const { prefix, selector } of this.watches) {
+      if (prefix !== "" || !selector.test(topic)) continue
       return this.set([topic, event, now, stampOf(message, timeFieldOf(this.covering(topic)))], true)
     }
   }
@@ -136,9 +147,21 @@ export class WatchedTopics {
     this.set([key, report.order === 0 ? "retained" : "message", report.at, report], true)
   }
 
+  /** Other nodes hear only of a change between fine and not fine, until they ask. */
+  putReading(key: string, reading: Reading): void {
+    const [known, { now }] = [this.all.get(key), this.clock]
+    if (known?.reading === undefined || isBreached(known) !== isBreached({ reading })) {
+      return this.set([key, reading.order === 0 ? "retained" : "message", now, reading], true)
+    }
+    known.event = "message"
+    known.at = now
+    known.reading = reading
+    if (this.unsaved === "nothing" && reading.breach !== undefined) this.unsaved = "times"
+  }
+
   /** Adds the topics of retained messages. */
   *seed(retainer: Pick<Retainer, "cursor">): Work<void> {
-    for (const filter of this.watches.flatMap(({ settings }) => listsSensors(settings) ? [] : settings.topics)) {
+    for (const filter of this.watches.flatMap(({ prefix, settings }) => prefix === "" ? settings.topics : [])) {
       for (const cursor = retainer.cursor(filter); !cursor.done; yield 5) {
         const topic = cursor.next(20)?.topic
         if (topic !== undefined && !this.all.has(topic)) this.set([topic, "retained", this.clock.now], true)
@@ -150,7 +173,7 @@ export class WatchedTopics {
   merge(topic: string, event: TopicEvent, at: number, detail?: Detail): boolean {
     const known = this.all.get(topic)
     const wins = known === undefined || replaces(known, event, at, detail)
-    if (wins) this.set([topic, event, at, typeof detail === "object" ? movedTo(detail, at) : detail], false)
+    if (wins) this.set([topic, event, at, isReport(detail) ? movedTo(detail, at) : detail], false)
     return wins
   }
 
@@ -175,11 +198,13 @@ export class WatchedTopics {
       if (added > 0) held.set(topic, true)
       else if (added < 0) held.delete(topic)
     }
-    const [stamp, report] = typeof detail === "object" ? [undefined, detail] : [detail, undefined]
-    const hasChanged = report?.is_online !== known?.report?.is_online || report?.node !== known?.report?.node
+    const stamp = typeof detail === "string" ? detail : undefined
+    const [report, reading] = [isReport(detail) ? detail : undefined, isReading(detail) ? detail : undefined]
+    const hasChanged = report?.is_online !== known?.report?.is_online || report?.node !== known?.report?.node ||
+      isBreached({ reading }) !== isBreached(known)
     if (known === undefined) {
-      this.all.set(topic, { topic, event, at, isNews, timeField: timeFieldOf(covering), stamp, report })
-    } else Object.assign(known, { event, at, isNews: isNews || known.isNews, stamp, report })
+      this.all.set(topic, { topic, event, at, isNews, timeField: timeFieldOf(covering), stamp, report, reading })
+    } else Object.assign(known, { event, at, isNews: isNews || known.isNews, stamp, report, reading })
     if (added !== 0 || hasChanged) this.unsaved = "topics"
     else if (this.unsaved === "nothing") this.unsaved = "times"
     this.tombstones.delete(topic)

@@ -4,28 +4,32 @@
 import { Effect, Fiber, Semaphore } from "effect"
 import { atOnce, countingSteps, type Work } from "../../../base/otp/inSlices.ts"
 import { formatDuration } from "../../../base/std/Quantity.ts"
+import { truncated } from "../../../base/std/text.ts"
 import type { RequestKind } from "../../../cluster/requests/RequestKind.ts"
 import { tenantOfTopic } from "../../../config/tenantNames.ts"
 import { isSilenced } from "../../../manage/health/alertRows.ts"
 import { nodeName, type Parts, runInSlices } from "../../../manage/server/NodeParts.ts"
 import type { Finding } from "../../../metrics/Alerts.ts"
+import type { Message } from "../../../mqtt/Message.ts"
 import { awaitBatch } from "../../../store/whenCommitted.ts"
 import type { Device } from "../Device.ts"
 import type { DeviceWatcher } from "../Devices.ts"
 import { devicesOn } from "../DevicesService.ts"
 import { judgeSensors, recordSensors } from "../gateways/judgeSensors.ts"
-import { isSensorKey, nameOfKey } from "../gateways/Report.ts"
 import { Sensors } from "../gateways/Sensors.ts"
 import type { WatchSettings } from "../settings/watches.ts"
-import { topicSilent, watchFull } from "./alerts.ts"
+import { topicSilent, valueAlarm, watchFull, watchUnreadable } from "./alerts.ts"
 import { addAges, DeviceWatches } from "./DeviceWatches.ts"
 import { Failures, summaryKeyOf } from "./Failures.ts"
+import { nameOfKey, prefixOfKey } from "./keys.ts"
 import { Lateness, type Moment, timeText } from "./Lateness.ts"
 import { coveredRequest, devicesRequest, saveRequest, topicsRequest } from "./peerRequests.ts"
 import { RosterSync } from "./RosterSync.ts"
 import { StoredWatches } from "./StoredWatches.ts"
 import { Uptime } from "./Uptime.ts"
-import { type TopicRow, topicRow, type WatchedTopic, WatchedTopics } from "./WatchedTopics.ts"
+import type { CompileCondition, OnUnreadable } from "./values/MessageCondition.ts"
+import { ValueWatches } from "./values/ValueWatches.ts"
+import { isBreached, type TopicRow, topicRow, type WatchedTopic, WatchedTopics } from "./WatchedTopics.ts"
 
 type Needs = Parts<
   | "builtIn"
@@ -39,6 +43,7 @@ type Needs = Parts<
   | "losses"
   | "retainer"
   | "scheduler"
+  | "sessions"
   | "startedAt"
   | "tenants"
 >
@@ -48,6 +53,7 @@ const pausePerStep = 0.05
 /** A request gets a new scan if the last one had fewer steps. */
 const shortScanSteps = 10_000
 const lookMillis = 2_000
+const longestShownTopic = 200
 const rowsPerRequest = 500
 const stepsPerRow = 4
 /** For this long, nothing new is late while a linked node does not respond. */
@@ -57,15 +63,18 @@ export class Watcher implements DeviceWatcher {
   readonly topics: WatchedTopics
   readonly sensors: Sensors
   readonly devices: DeviceWatches
+  readonly values: ValueWatches
   readonly rosterSync: RosterSync
   lateDevices = new Lateness()
   lateTopics = new Lateness()
+  valuesInAlarm = new Lateness()
   /** What the other nodes have last reported: their devices by the name of the watch. */
   readonly coveredBy = new Map<
     string,
     ReadonlyMap<string, { readonly covered: number; readonly notInstalled: number }>
   >()
   private readonly failedTopics = new Failures(topicSilent, "topic")
+  private readonly failedValues = new Failures(valueAlarm, "topic")
   private readonly node: Needs
   /** The removed devices whose failures may still be reported. */
   private readonly removed = new Set<string>()
@@ -92,7 +101,13 @@ export class Watcher implements DeviceWatcher {
       counters.watched_topics_refused_total++
       log.alerts.report(watchFull, watch, `The watch ${watch} leaves out topics: ${reason}.`)
     }, (name) => node.builtIn.tenants.keyOf(name) !== undefined)
-    this.sensors = new Sensors(this.topics, node)
+    const onUnreadable: OnUnreadable = (watch, { topic }, reason) => {
+      counters.watched_messages_unreadable_total++
+      const detail = `The watch ${watch} cannot read a message on ${truncated(topic, longestShownTopic)}: ${reason}.`
+      log.alerts.report(watchUnreadable, watch, detail)
+    }
+    this.sensors = new Sensors(this.topics, node, onUnreadable)
+    this.values = new ValueWatches(this.topics, node, onUnreadable)
     this.devices = new DeviceWatches(node, this.sensors)
     this.rosterSync = new RosterSync(node, this.devices.roster)
     this.stored = new StoredWatches(journal, this.topics, scheduler.now)
@@ -104,10 +119,10 @@ export class Watcher implements DeviceWatcher {
     const watcher = new Watcher(node)
     const { scheduler, startedAt } = node
     watcher.topics.configure(node.currentSettings.watches)
-    const { devices, failedTopics, lateDevices, lateTopics } = watcher
+    const { devices, failedTopics, failedValues, lateDevices, lateTopics } = watcher
     // Alerts are stored more often than the lists, so the lists may lack a failure that has an alert of its own.
     for (const { clientId, kind, subject } of node.log.alerts.active) {
-      const failures = [devices.failures, failedTopics].find((one) => one.kind === kind)
+      const failures = [devices.failures, failedTopics, failedValues].find((one) => one.kind === kind)
       failures?.placements.set(clientId ?? subject, { isInSummary: false, sequence: startedAt })
     }
     const restore = watcher.stored.restore(node, (part) => {
@@ -117,20 +132,40 @@ export class Watcher implements DeviceWatcher {
       for (const row of part.late_topics) lateTopics.foundAt.set(...row)
       for (const row of part.failed_devices) devices.failures.placements.set(...row)
       for (const row of part.failed_topics) failedTopics.placements.set(...row)
+      for (const row of part.failed_values ?? []) failedValues.placements.set(...row)
       for (const row of part.roster) devices.roster.restore(...row)
     })
     yield* Effect.catch(restore, ({ message }) => Effect.sync(() => onFailure(message)))
     return watcher
   })
 
-  configure(watches: ReadonlyArray<WatchSettings>): void {
+  configure(watches: ReadonlyArray<WatchSettings>, compile: CompileCondition): void {
     if (JSON.stringify(watches) === JSON.stringify(this.watches)) return
+    this.endUnreadable(watches)
     this.watches = watches
     this.topics.configure(watches)
     this.devices.configure(watches)
-    this.sensors.configure(watches)
+    this.sensors.configure(watches, compile)
+    this.values.configure(compile)
     this.needsSeed = this.sharesAll = true
     this.steps = 0
+  }
+
+  /** The operator has corrected or removed the watch. */
+  private endUnreadable(next: ReadonlyArray<WatchSettings>): void {
+    const { node: { log: { alerts } }, watches = next } = this
+    const textOf = (all: ReadonlyArray<WatchSettings>, name: string) =>
+      JSON.stringify(all.find((one) => one.name === name))
+    for (const { name } of watches) {
+      if (textOf(watches, name) !== textOf(next, name)) alerts.resolve(watchUnreadable, name)
+    }
+  }
+
+  /** On the packet path. */
+  count(message: Message): void {
+    this.topics.count(message)
+    this.sensors.count(message)
+    this.values.count(message)
   }
 
   isWatched({ clientId }: Device): boolean {
@@ -169,7 +204,8 @@ export class Watcher implements DeviceWatcher {
 
   readonly findings: Effect.Effect<ReadonlyArray<Finding>> = Effect.map(Effect.suspend(() => this.refresh), () => [
     ...this.devices.failures.findings,
-    ...this.failedTopics.findings
+    ...this.failedTopics.findings,
+    ...this.failedValues.findings
   ])
 
   /** For a request, which does not wait for a long scan. With `needsTimes` it gets the last messages of other nodes. */
@@ -266,6 +302,7 @@ export class Watcher implements DeviceWatcher {
       this.needsSeed = false
       yield* this.inSlices(topics.seed(node.retainer))
       yield* this.inSlices(this.sensors.seed())
+      yield* this.inSlices(this.values.seed())
     }
     const [lateDevices, lateTopics] = [new Lateness(this.lateDevices.foundAt), new Lateness(this.lateTopics.foundAt)]
     const { isFirstNode } = this
@@ -280,18 +317,22 @@ export class Watcher implements DeviceWatcher {
     const isSure = this.unansweredSince === undefined || now - this.unansweredSince >= patienceMillis
     // A node may have been lost meanwhile.
     this.followLinks()
-    const moment: Moment = { now, cutoff: (limit) => isSure ? uptime.cutoff(limit) : -Infinity }
+    const moment: Moment = { now, isSure, cutoff: (limit) => isSure ? uptime.cutoff(limit) : -Infinity }
     const expected = devices.expected.size
     yield* this.inSlices(devices.judge(suspects.values(), lateDevices, moment, isFirstNode))
     yield* this.inSlices(this.sensors.settle())
     yield* this.inSlices(judgeSensors(this.sensors, devices, lateDevices, moment))
     yield* this.inSlices(this.judgeTopics(lateTopics, moment))
+    const valuesInAlarm = new Lateness()
+    yield* this.inSlices(this.values.judge(valuesInAlarm, moment))
     this.stored.isStateUnsaved ||= lateDevices.hasChanged || lateTopics.hasChanged || devices.expected.size > expected
     this.lateDevices = lateDevices
     this.lateTopics = lateTopics
+    this.valuesInAlarm = valuesInAlarm
     yield* this.inSlices(recordSensors(this.sensors, devicesOn(node)))
     yield* this.inSlices(this.report(devices.failures, lateDevices))
     yield* this.inSlices(this.report(this.failedTopics, lateTopics))
+    yield* this.inSlices(this.report(this.failedValues, valuesInAlarm))
     this.detachUnwatched()
     yield* this.inSlices(devices.updateRoster(lateDevices))
     const { unsaved } = devices.roster
@@ -334,7 +375,9 @@ export class Watcher implements DeviceWatcher {
     for (const alert of this.node.log.alerts.active) {
       const { clientId, kind, own: { affected: [one] = [], ...rest } = {} } = alert
       if (one === undefined || rest.outage !== undefined) continue
-      const isUnwatched = kind === topicSilent
+      const isUnwatched = kind === valueAlarm
+        ? !this.values.covers(one.subject)
+        : kind === topicSilent
         ? (topics.all.get(one.subject)?.event ?? "forgotten") === "forgotten"
         : clientId !== undefined && (removed.has(clientId) || devices.covering(clientId).length === 0)
       if (isUnwatched) alert.own = rest
@@ -360,7 +403,7 @@ export class Watcher implements DeviceWatcher {
       const due: Array<WatchedTopic> = []
       yield* this.inSlices(function* () {
         for (const one of topics.all.values()) {
-          const isDue = one.event !== "forgotten" &&
+          const isDue = one.reading !== undefined ? isBreached(one) : one.event !== "forgotten" &&
             topics.covering(one.topic).some(({ settings }) => one.at <= now - settings.silentMillis)
           if (sharesAll || one.isNews || isDue) due.push(one)
           one.isNews = false
@@ -414,7 +457,9 @@ export class Watcher implements DeviceWatcher {
     for (const { at, event, topic } of this.topics.all.values()) {
       yield 2
       for (
-        const { settings: watch } of event === "forgotten" || isSensorKey(topic) ? [] : this.topics.covering(topic)
+        const { settings: watch } of event === "forgotten" || prefixOfKey(topic) !== ""
+          ? []
+          : this.topics.covering(topic)
       ) {
         const isLate = found.isLate(topic, moment, watch.silentMillis, at)
         found.count(watch, isLate)
@@ -448,6 +493,7 @@ export class Watcher implements DeviceWatcher {
       expected: [expected],
       failed_devices: [failures.placements],
       failed_topics: [this.failedTopics.placements],
+      failed_values: [this.failedValues.placements],
       roster: [roster.others, roster.own]
     }, this.now)
   }

@@ -31,6 +31,29 @@ export const topicSilent: AlertKind = {
   concern: "reconnecting"
 }
 
+export const valueAlarm: AlertKind = {
+  name: "value_alarm",
+  severity: "warning",
+  title: "A watched value meets its condition",
+  advice: "Check what the sensor measures. If the topic is gone for good: emqttd ctl watches forget TOPIC",
+  manual: "docs/reference/devices.md#watched-values",
+  ends: "check",
+  concern: "reconnecting"
+}
+
+export const watchUnreadable: AlertKind = {
+  name: "watch_unreadable",
+  severity: "warning",
+  title: "A watch cannot read some messages",
+  advice: "Correct the conditions or payloads of the watch, or leave these topics out with except.",
+  manual: "docs/reference/devices.md#messages-that-a-watch-cannot-read",
+  // A device may say only once that it has failed.
+  ends: 24 * 60 * 60_000,
+  concern: "settings",
+  counters: ["watched_messages_unreadable_total"],
+  isNamedByOperator: true
+}
+
 export const watchIncomplete: AlertKind = {
   name: "watch_incomplete",
   severity: "warning",

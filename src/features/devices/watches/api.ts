@@ -17,6 +17,10 @@ const ListedWatch = Schema.Struct({
   except: Texts,
   offline_for_seconds: Schema.NullOr(Schema.Finite),
   no_message_for_seconds: Schema.NullOr(Schema.Finite),
+  /** Only in a watch on values. A topic in alarm counts as late. */
+  values: Schema.optionalKey(Schema.Struct({ when: Schema.String, until: Schema.String, for_seconds: Schema.Finite })),
+  /** The last message that the watch could not read, and why. */
+  unreadable: Schema.optionalKey(Schema.String),
   /** The devices or topics that the watch covers, and how many of them are late. */
   covered: Schema.Int,
   late: Schema.Int,
@@ -40,6 +44,8 @@ const ListedTopic = Schema.Struct({
   topic: Schema.String,
   watches: Texts,
   late: Schema.Boolean,
+  /** Only for a watch on values. Null while its condition does not hold. */
+  values: Schema.optionalKey(Schema.NullOr(Schema.String)),
   /** The last message, in ms since 1970. For a retained topic without one, it is when the watch found the topic. */
   silent_since: Schema.Finite
 })
@@ -51,6 +57,7 @@ export type WatchedTopicsPage = typeof WatchedTopicsPage.Type
 const together = (one: ListedWatch, other: ListedWatch): ListedWatch => {
   const join = one.topics.length > 0 ? Math.max : (a: number, b: number) => a + b
   return {
+    ...other,
     ...one,
     covered: join(one.covered, other.covered),
     late: join(one.late, other.late),
@@ -66,7 +73,7 @@ const combinedWatches = (all: All<WatchList>): WatchList => ({
 export const WatchesApi = group("watches", {
   prefix: "/api/v1/watches",
   summary: "Watches",
-  description: "Alerts for devices and topics that have stopped."
+  description: "Alerts for devices and topics that have stopped, and for values that meet a condition."
 }, [
   HttpApiEndpoint.get("list", "/", { success: WatchList }).pipe(declared({
     summary: "List the watches",

@@ -4,14 +4,14 @@ import { counted } from "../../../base/std/text.ts"
 import { absentMembers } from "../../../manage/cluster/checks.ts"
 import type { AlertCheck } from "../../../manage/health/AlertCheck.ts"
 import type { Parts } from "../../../manage/server/NodeParts.ts"
-import { deviceMissing, devicesNotInstalled, topicSilent, watchIncomplete } from "./alerts.ts"
+import { deviceMissing, devicesNotInstalled, topicSilent, valueAlarm, watchIncomplete } from "./alerts.ts"
 import { isPattern } from "./selection.ts"
 import type { Watcher } from "./Watcher.ts"
 
 export const checks: ReadonlyArray<
   AlertCheck<{ readonly node: Parts<"clusteredNode" | "currentSettings">; readonly watcher: Watcher }>
 > = [{
-  kinds: [deviceMissing, topicSilent],
+  kinds: [deviceMissing, topicSilent, valueAlarm],
   probe: ({ watcher }) => watcher.findings,
   isDue: ({ watcher }) => watcher.onBeat()
 }, {

@@ -17,12 +17,10 @@ import { aligned, plain, timeText } from "../../../base/terminal/render.ts"
 import { changeSettings } from "../../../manage/config/ctl.ts"
 import { ask, askAndPrint, askForPage, inHelp, printsJson, wrongUsage } from "../../../manage/ctl/subcommand.ts"
 import { presetTopics } from "../settings/presetTopics.ts"
-import type { ListedWatch, WatchList } from "./api.ts"
+import type { WatchedTopicsPage, WatchList } from "./api.ts"
+import { conditionText, selectionOf } from "./texts.ts"
 
 const name = namedArgument("name", "The name of the watch, as in [watches.<name>]")
-
-const selectionOf = ({ devices, except, tags, topics }: ListedWatch): string =>
-  [...devices, ...tags.map((tag) => `tag ${tag}`), ...topics, ...except.map((one) => `not ${one}`)].join(", ")
 
 const limitText = (seconds: number | null): string => seconds === null ? "-" : formatDuration(seconds * 1000)
 
@@ -35,12 +33,13 @@ const listLines = ({ missing = [], watches }: WatchList): ReadonlyArray<string> 
       limitText(watch.no_message_for_seconds),
       String(watch.covered),
       String(watch.failed ?? watch.late),
-      plain(selectionOf(watch))
+      plain([selectionOf(watch), ...watch.values ? [conditionText(watch.values, limitText)] : []].join(" "))
     ])
   ]),
   ...watches.flatMap(({ covered, name, not_installed }) =>
     not_installed === 0 ? [] : `${name}: ${not_installed} of ${covered} not installed yet`
   ),
+  ...watches.flatMap(({ unreadable }) => unreadable === undefined ? [] : plain(unreadable)),
   ...missing.map(({ node, reason }) => plain(`${node}: ${reason}`))
 ]
 
@@ -64,6 +63,11 @@ const add = Command.make(
     preset: choiceFlag("preset", ["zigbee2mqtt", "sparkplug"], "Watch each sensor behind such a gateway as a device"),
     online_payload: textFlag("online-payload", "TEXT", "Take this payload of the topics for online"),
     offline_payload: textFlag("offline-payload", "TEXT", "Take this payload of the topics for offline"),
+    online_when: textFlag("online-when", "SQL", "Take a message that meets this condition for online"),
+    offline_when: textFlag("offline-when", "SQL", "Take a message that meets this condition for offline"),
+    when: textFlag("when", "SQL", "Raise an alert when the last message of a topic meets this condition"),
+    for: textFlag("for", "DURATION", "Wait until the condition has held for this long"),
+    until: textFlag("until", "SQL", "End the alert only when a message meets this condition"),
     time_field: textFlag("time-field", "NAME", "Ignore a message that repeats this JSON field (default: last_seen)"),
     except: repeated("except", "ID|FILTER", "Leave out these devices or topics"),
     severity: textFlag("severity", "LEVEL", "Give its alerts this severity: info, warning (default) or error"),
@@ -76,8 +80,8 @@ const add = Command.make(
     if (given.devices.length + given.tags.length + given.topics.length === 0) {
       return yield* wrongUsage("say what to watch: --device, --tag, --topic or --preset")
     }
-    if ((given.offline_for ?? given.no_message_for) === undefined) {
-      return yield* wrongUsage("say when to raise an alert: --offline-for or --no-message-for")
+    if ((given.offline_for ?? given.no_message_for ?? given.when) === undefined) {
+      return yield* wrongUsage("say when to raise an alert: --offline-for, --no-message-for or --when")
     }
     if (yield* exists(name)) {
       const line = `emqttd: the watch ${name} exists. Choose another name, or change it with emqttd ctl config set`
@@ -90,16 +94,17 @@ const add = Command.make(
     )
     yield* changeSettings({ set: Object.fromEntries(values) })
     const { watches } = yield* ask((api) => api.watches.list())
-    const covered = watches.find((one) => one.name === name)?.covered ?? 0
-    const hasSensors = (given.preset ?? given.offline_payload) !== undefined
+    const { covered = 0, unreadable } = watches.find((one) => one.name === name) ?? {}
+    const hasSensors = (given.preset ?? given.offline_payload ?? given.offline_when) !== undefined
     const noun = hasSensors || given.devices.length + given.tags.length > 0 ? "device" : "topic"
     if (!(yield* printsJson)) yield* Console.log(`matches now: ${counted(covered, noun)}`)
-    if (!hasSensors && given.topics.some((filter) => filter.startsWith("zigbee2mqtt/"))) {
+    if (!hasSensors && given.when === undefined && given.topics.some((filter) => filter.startsWith("zigbee2mqtt/"))) {
       printNotice(
         "emqttd: Zigbee2MQTT repeats the state of dead sensors. Set its advanced.last_seen, or use --preset zigbee2mqtt"
       )
     }
-    if (covered === 0 && hasSensors) {
+    if (unreadable !== undefined) printNotice(`emqttd: ${plain(unreadable)}`)
+    else if (covered === 0 && hasSensors) {
       printNotice(
         `emqttd: the watch covers no device yet. Check that the gateway publishes to ${plain(given.topics.join(", "))}`
       )
@@ -119,7 +124,8 @@ const add = Command.make(
   Command.withExamples([
     { command: "emqttd ctl watches add meters --device 'meter-*' --offline-for 5m" },
     { command: "emqttd ctl watches add zigbee --preset zigbee2mqtt --offline-for 5m" },
-    { command: "emqttd ctl watches add rooms --topic 'rooms/+' --no-message-for 2h" }
+    { command: "emqttd ctl watches add rooms --topic 'rooms/+' --no-message-for 2h" },
+    { command: "emqttd ctl watches add cold --topic 'rooms/+/state' --when 'payload.temp > 8' --for 10m" }
   ])
 )
 
@@ -132,14 +138,17 @@ const remove = Command.make(
   })
 ).pipe(Command.withDescription("Remove a stored watch"))
 
+const stateOf = ({ late, values }: WatchedTopicsPage["topics"][number]): string =>
+  values ? plain(`${late ? "in alarm" : "pending"}: ${values}`) : late ? "late" : "ok"
+
 const topics = Command.make(
   "topics",
-  { ...listFlags, isLate: switchFlag("late", "Show only the topics that are late") },
+  { ...listFlags, isLate: switchFlag("late", "Show only the topics that are late or in alarm") },
   ({ isLate, ...query }) =>
     askForPage((api) => api.watches.topics({ query: { ...query, state: isLate ? "late" : undefined } }), {
       field: "topics",
       headings: ["TOPIC", "SILENT SINCE", "STATE", "WATCHES"],
-      cells: (row) => [plain(row.topic), timeText(row.silent_since), row.late ? "late" : "ok", row.watches.join(", ")]
+      cells: (row) => [plain(row.topic), timeText(row.silent_since), stateOf(row), row.watches.join(", ")]
     })
 ).pipe(Command.withDescription("List the watched topics, with their last message"))
 
@@ -150,7 +159,7 @@ const forget = Command.make(
 ).pipe(Command.withDescription("Stop watching topics until their next message"))
 
 export const watchesCommand = Command.make("watches").pipe(
-  Command.withDescription("Get an alert when a device or a topic stops"),
+  Command.withDescription("Get an alert when a device stops, or a value meets a condition"),
   Command.withExamples([{ command: "emqttd ctl watches list" }]),
   Command.withSubcommands([list, add, remove, topics, forget]),
   inHelp("Set-up", 7.6)

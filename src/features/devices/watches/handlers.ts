@@ -6,8 +6,9 @@ import { type Parts, runInSlices } from "../../../manage/server/NodeParts.ts"
 import { pageResponse } from "../../../manage/server/pageResponse.ts"
 import { validateTopicFilter } from "../../../mqtt/Topic.ts"
 import { devicesOn } from "../DevicesService.ts"
-import { isSensorKey } from "../gateways/Report.ts"
+import { watchUnreadable } from "./alerts.ts"
 import type { WatchesApi } from "./api.ts"
+import { isSensorKey, nameOfKey, prefixOfKey } from "./keys.ts"
 import { deviceSelector, topicSelector } from "./selection.ts"
 import { WatcherService } from "./WatcherService.ts"
 
@@ -15,13 +16,18 @@ type Needs = Parts<"auditLog" | "currentSettings" | "extensions" | "journal" | "
 
 const secondsOf = (millis: number): number | null => millis === Infinity ? null : millis / 1000
 
+const unreadableOf = ({ log }: Needs, watch: string) => {
+  const alert = log.alerts.active.find(({ kind, subject }) => kind === watchUnreadable && subject === watch)
+  return alert && { unreadable: alert.detail }
+}
+
 export const handlers: Handlers<typeof WatchesApi, Needs> = (node) => ({
   list: Effect.fnUntraced(function* () {
     const watcher = node.extensions.get(WatcherService)
     if (watcher !== undefined) yield* watcher.look()
     return {
       watches: node.currentSettings.watches.map((
-        { devices, except, name, offlineMillis, severity, silentMillis, tags, topics }
+        { devices, except, forMillis, name, offlineMillis, severity, silentMillis, tags, topics, until, when }
       ) => ({
         name,
         devices,
@@ -32,7 +38,10 @@ export const handlers: Handlers<typeof WatchesApi, Needs> = (node) => ({
         not_installed: watcher?.lateDevices.counts.get(name)?.notInstalled ?? 0,
         offline_for_seconds: secondsOf(offlineMillis),
         no_message_for_seconds: secondsOf(silentMillis),
-        ...watcher?.lateTopics.counts.get(name) ?? watcher?.lateDevices.counts.get(name) ?? { covered: 0, late: 0 }
+        ...when !== "" && { values: { when, until, for_seconds: forMillis / 1000 } },
+        ...unreadableOf(node, name),
+        ...watcher?.valuesInAlarm.counts.get(name) ?? watcher?.lateTopics.counts.get(name) ??
+          watcher?.lateDevices.counts.get(name) ?? { covered: 0, late: 0 }
       }))
     }
   }),
@@ -51,14 +60,16 @@ export const handlers: Handlers<typeof WatchesApi, Needs> = (node) => ({
   topics: Effect.fnUntraced(function* ({ query }) {
     const watcher = node.extensions.get(WatcherService)
     if (watcher !== undefined) yield* watcher.look(query.state === undefined)
-    const isLate = (topic: string, at: number) => at < (watcher?.lateTopics.foundAt.get(topic) ?? -Infinity)
+    const isLate = (key: string, at: number) =>
+      at < (watcher?.lateTopics.foundAt.get(key) ?? -Infinity) || watcher?.values.isInAlarm(key) === true
     return yield* pageResponse(node, "topics", query, () => ({
       entries: watcher?.topics.all.values() ?? [],
-      nameOf: ({ topic }) => topic,
+      nameOf: ({ topic }) => nameOfKey(topic) + prefixOfKey(topic).replace("$", "\0"),
       matches: ({ at, event, topic }) =>
         event !== "forgotten" && !isSensorKey(topic) && (query.state === undefined || isLate(topic, at)),
-      rowOf: ({ at, topic }) => ({
-        topic,
+      rowOf: ({ at, reading, topic }) => ({
+        topic: nameOfKey(topic),
+        ...reading !== undefined && { values: reading.breach?.values ?? null },
         watches: watcher?.topics.covering(topic).map(({ settings }) => settings.name),
         late: isLate(topic, at),
         silent_since: Math.round(node.scheduler.clock.toSystemTime(at))

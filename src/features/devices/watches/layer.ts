@@ -8,10 +8,15 @@ import { parts } from "../../../manage/feature/parts.ts"
 import { storeTrouble } from "../../../store/alerts.ts"
 import { devicesOn } from "../DevicesService.ts"
 import { checks as gatewayChecks } from "../gateways/checks.ts"
+import { hasConditions } from "../settings/watches.ts"
 import { checks } from "./checks.ts"
 import { topicSelector } from "./selection.ts"
 import { Watcher } from "./Watcher.ts"
 import { WatcherService } from "./WatcherService.ts"
+
+const withoutConditions = (): never => {
+  throw new Error("the settings have no condition")
+}
 
 export const layer = Layer.effectContext(Effect.gen(function* () {
   const node = yield* parts(
@@ -27,6 +32,7 @@ export const layer = Layer.effectContext(Effect.gen(function* () {
     "monitor",
     "retainer",
     "scheduler",
+    "sessions",
     "startedAt",
     "tenants"
   )
@@ -38,13 +44,14 @@ export const layer = Layer.effectContext(Effect.gen(function* () {
   node.monitor.add({ node, watcher }, checks)
   node.monitor.add(watcher, gatewayChecks)
   const setObserver = yield* observerPlace
-  const { sensors, topics } = watcher
   yield* addHooks({
-    apply: ({ watches }) =>
-      Effect.sync(() => {
-        watcher.configure(watches)
-        setObserver(topics.watches.length > 0 ? { messageAccepted: (message) => sensors.count(message) } : null)
-      }),
+    apply: Effect.fnUntraced(function* (settings) {
+      const compile = hasConditions(settings)
+        ? (yield* Effect.promise(() => import("./values/compileCondition.ts"))).compileCondition(node)
+        : withoutConditions
+      watcher.configure(settings.watches, compile)
+      setObserver(watcher.topics.watches.length > 0 ? { messageAccepted: (message) => watcher.count(message) } : null)
+    }),
     sweep: ({ deletes, target: { tenants: { recent } } }) =>
       !deletes || recent.size === 0 ? Effect.void : Effect.asVoid(
         watcher.forgetTopics(topicSelector(Array.from(recent, (name) => `${tenantMountpoint(name)}#`)))

@@ -5,7 +5,9 @@ import {
   devicesNotInstalled,
   gatewayOptionOff,
   topicSilent,
-  watchFull
+  valueAlarm,
+  watchFull,
+  watchUnreadable
 } from "../../../../src/features/devices/watches/alerts.ts"
 import type { Cause } from "../Cause.ts"
 
@@ -39,6 +41,23 @@ export const causes: ReadonlyArray<Cause> = [{
     await pass(60_000)
     const end = () => gateway.publish("home/door", "", { qos: 1, retain: true })
     return { subject: "home/door", message: /^The topic home\/door has had no message since /, end }
+  }
+}, {
+  kind: valueAlarm,
+  cause: async ({ pass, start }) => {
+    const inner = await start(watching({ topics: ["home/+"], when: "payload.temp > 8", forMillis: 30_000 }))
+    const sensor = await inner.connect(5, { clientId: "cellar", keepalive: 0 })
+    await sensor.publish("home/fridge", `{"temp":9.5}`, { qos: 1 })
+    await pass(60_000)
+    const end = () => sensor.publish("home/fridge", `{"temp":4}`, { qos: 1 })
+    return { subject: "home/fridge (watch home)", message: /from cellar is in alarm .*: payload.temp is 9.5/, end }
+  }
+}, {
+  kind: watchUnreadable,
+  cause: async ({ start }) => {
+    const inner = await start(watching({ topics: ["home/+"], when: "payload.temp > 8" }))
+    await (await inner.connect(5)).publish("home/fridge", `{"temperature":9.5}`, { qos: 1 })
+    return { subject: "home", message: /on home\/fridge: payload.temp is missing/ }
   }
 }, {
   kind: gatewayOptionOff,

@@ -65,8 +65,70 @@ it("a new watch reads retained availability, and a repeat does not reset its tim
   expect([await late(node), await states(node)]).toEqual([[], { "a/LWT": "online" }])
 })
 
+const addWatch = async (node, name, watch) => {
+  const set = Object.fromEntries(Object.entries(watch).map(([key, value]) => [`watches.${name}.${key}`, value]))
+  expect((await adminCall(node, "PATCH", "/api/v1/config", { set })).status).toBe(200)
+}
+const tasmota = { topics: ["+/LWT"], online_payload: "Online", offline_payload: "Offline", offline_for: "3m" }
+
+it("no new watch revives the retained will of a device that has returned", async () => {
+  const node = await start("")
+  const connect = (clientId) =>
+    node.connect(5, { clientId, keepalive: 0, will: { topic: `${clientId}/LWT`, payload: "Offline", retain: true } })
+  for (const name of ["back", "gone"]) (await connect(name)).drop()
+  await eventually("both wills are retained", () => node.broker.retainer.count === 2)
+  await connect("back")
+  // This gateway reports for a sensor, so its own return says nothing.
+  await (await publisher(node))({ "sensor/LWT": "Offline" }, true)
+  const send = await publisher(node)
+  await addWatch(node, "w", tasmota)
+  await pass(4, node)
+  expect(await late(node)).toEqual(["gone/LWT", "sensor/LWT"])
+  await send({ "sensor/LWT": "Online" })
+  await addWatch(node, "other", { devices: ["x"], offline_for: "1h" })
+  await pass(4, node)
+  expect(await late(node)).toEqual(["gone/LWT"])
+})
+
+it("reports a payload that it does not know, and keeps the state", async () => {
+  const node = await start("")
+  await addWatch(node, "w", tasmota)
+  const send = await publisher(node)
+  for (const payload of ["Offline", "online"]) await send({ "a/LWT": payload })
+  expect(await states(node)).toEqual({ "a/LWT": "announced_offline" })
+  expect(await alerts(node, "watch_unreadable")).toMatchObject([{
+    count: 1,
+    message: `The watch w cannot read a message on a/LWT: "online" is neither online_payload nor offline_payload.`
+  }])
+})
+
+it("conditions describe the states of Homie, and JSON with a time", async () => {
+  const node = await start("")
+  const conditions = (filter, online_when, offline_when) => ({
+    topics: [filter],
+    online_when,
+    offline_when,
+    offline_for: "1m"
+  })
+  await addWatch(node, "homie", conditions("homie/+/$state", "payload IN ('init', 'ready')", "payload = 'lost'"))
+  await addWatch(node, "radio", conditions("radio/+", "payload.value", "NOT payload.value"))
+  const send = await publisher(node)
+  await send({ "homie/a/$state": "ready", "homie/b/$state": "lost", "homie/c/$state": "alert" })
+  await send({ "radio/a": `{"value":true,"time":1}`, "radio/b": `{"value":false,"time":2}`, "radio/c": `{"time":3}` })
+  await pass(2, node)
+  expect(await late(node)).toEqual(["homie/b/$state", "radio/b"])
+  expect((await alerts(node, "watch_unreadable")).map(({ message }) => message.split(": ")[1]).sort()).toEqual([
+    `payload is "alert", which meets neither online_when nor offline_when.`,
+    "payload.value is missing."
+  ])
+})
+
 it.for(
   [
+    [{ onlineWhen: "payload = 1", offlinePayload: "0", topics: ["a"] }, "two different conditions"],
+    [{ when: "payload > 1" }, "the filters of the topics"],
+    [{ when: "payload > 1", topics: ["a"], silentMillis: 1_000 }, "Make two watches"],
+    [{ forMillis: 1_000, topics: ["a"], silentMillis: 1_000 }, "needs a condition in when"],
     [{ preset: "zigbee2mqtt", topics: ["zigbee2mqtt/+"] }, "zigbee2mqtt/#"],
     [{ preset: "sparkplug", topics: ["spBv1.0/g/DDATA/#"] }, "spBv1.0/#"],
     [{ preset: "sparkplug", topics: ["site/spBv1.0/g/#"] }, "needs offline_for"],
@@ -136,6 +198,38 @@ describe("Zigbee2MQTT", () => {
     expect(await late(node)).toEqual([])
   })
 
+  it("a sensor is back when its time field moves on, but not by one cached state", async () => {
+    const node = await start(zigbee)
+    const send = await publisher(node)
+    await send({ ...paired, "z/a": `{"last_seen":1}`, "z/a/availability": offline })
+    for (const time of [2, 2]) await send({ "z/a": `{"last_seen":${time}}` })
+    expect((await states(node))["z/a"]).toBe("reported_offline")
+    await send({ "z/a": `{"last_seen":3}` })
+    expect((await states(node))["z/a"]).toBe("online")
+  })
+
+  it.each([
+    [{ availability: { enabled: true } }],
+    [{ availability: { enabled: false }, device_options: { availability: { timeout: 120 } } }]
+  ])("with %j, a state revives only the sensor whose availability is off", async (general) => {
+    const node = await start(zigbee)
+    const send = await publisher(node)
+    const devices = { "0x1": { friendly_name: "a" }, "0x2": { friendly_name: "b", availability: false } }
+    await send({ "z/bridge/info": JSON.stringify({ config: { ...general, devices } }), ...paired })
+    await send({ "z/a/availability": offline, "z/b/availability": offline, "z/a": "{}", "z/b": "{}" })
+    expect(await states(node)).toMatchObject({ "z/a": "reported_offline", "z/b": "online" })
+    expect(await late(node, "gateway_option_off")).toEqual([])
+  })
+
+  it("reads only the beginning of a list that is far too long, and forgets nobody for it", async () => {
+    const node = await start(`${zigbee}max_topics = 3`)
+    const send = await publisher(node)
+    await send(paired)
+    await send({ "z/bridge/devices": listOf(...Array.from({ length: 20_000 }, (_, at) => `n${at}`), "a", "b") })
+    expect(node.broker.counters.watched_topics_refused_total).toBe(1_003)
+    expect(Object.keys(await states(node))).toEqual(["z/a", "z/b", "z/bridge"])
+  })
+
   it("keeps to max_topics, and forgets a sensor that is no longer paired", async () => {
     const node = await start(`${zigbee}max_topics = 3`)
     const send = await publisher(node)
@@ -182,4 +276,15 @@ it("follows the births and deaths of Sparkplug B", async () => {
   expect(await play(0, "DBIRTH/e/a", "NDEATH/e")).toEqual([])
   expect(await play(1, "NDEATH/e", "NCMD/e")).toEqual(["e"])
   expect(await play(2, "NBIRTH/e", "DBIRTH/e/a")).toEqual(["e/b"])
+})
+
+it("the will of the connection that has sent the birth counts, whatever its bdSeq", async () => {
+  const node = await start(`[watches.s]\npreset = "sparkplug"\ntopics = ["spBv1.0/#"]\noffline_for = "2m"`)
+  const withSequence = (value) => Buffer.from(encoded({ metrics: [{ name: "bdSeq", type: "Int64", value }] }))
+  const edge = await node.connect(5, { keepalive: 0, will: { topic: "spBv1.0/g/NDEATH/e", payload: withSequence(4) } })
+  await edge.publish("spBv1.0/g/NBIRTH/e", withSequence(5), { qos: 1 })
+  await (await publisher(node))({ "spBv1.0/g/NDEATH/e": withSequence(3) })
+  expect(await states(node)).toEqual({ "spBv1.0/g/e": "online" })
+  edge.drop()
+  await eventually("it is offline", async () => (await states(node))["spBv1.0/g/e"] === "announced_offline")
 })

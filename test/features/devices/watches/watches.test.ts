@@ -324,3 +324,21 @@ it("only a device that has returned ends its alert as one that is back", async (
   const back = node.broker.services.log.alerts.ended.flatMap(({ own }) => own?.affected ?? [])
   expect(back.map(({ subject }) => subject)).toEqual(["pump-1"])
 })
+
+it("after a crash, ctl does not claim to know when a device has last published", async () => {
+  const node = await start(meters)
+  const meter = await connect(node, "meter")
+  await adminCall(node, "PUT", "/api/v1/devices/meter", { note: "stored at once" })
+  await committed(node)
+  await meter.publish("m", "1", { qos: 1 })
+  await node.crash()
+  const { stdout } = await runInProcess([
+    "ctl",
+    "devices",
+    "show",
+    "meter",
+    "--data",
+    node.broker.currentSettings.node.dataDir
+  ])
+  expect(stdout).toMatch(/^last message +none recorded\nlast disconnect +not before \d/m)
+})

@@ -39,4 +39,5 @@ it.skipIf(missingSmtp !== undefined)("a loss and a warm freezer reach the reader
   await guide.run()
   await arrives("/api/push/TOKEN")
   await arrives("The freezer is at -4 °C")
+  assert.match(await guide.shell("emqttd ctl watches topics"), /rooms\/4\/state .* pending: payload.temp is 9.5/)
 })
