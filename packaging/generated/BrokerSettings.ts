@@ -1572,9 +1572,9 @@ export interface BrokerSettings {
     readonly online_payload?: string | undefined
     /** The payload by which an availability topic says that its device is offline. */
     readonly offline_payload?: string | undefined
-    /** Takes the place of online_payload, as in "payload.state = 'ready'". */
+    /** A message that meets this condition says that its device is online. It takes the place of online_payload, as in "payload.state = 'ready'". */
     readonly online_when?: string | undefined
-    /** Takes the place of offline_payload, as in "payload IN ('lost', 'disconnected')". */
+    /** A message that meets this condition says that its device is offline. It takes the place of offline_payload, as in "payload IN ('lost', 'disconnected')". */
     readonly offline_when?: string | undefined
     /** A topic whose last message meets this condition raises an alert, as in "payload.temp > 8". It is the SQL of message rules. */
     readonly when?: string | undefined

@@ -42,7 +42,7 @@ describe("each setting that can be stored and takes a free text", () => {
       "password username oauth_client_id oauth_client_secret oauth_scope oauth_extensions topic group start" +
       " publish_topic publish_filter publish_payload publish_qos publish_retain",
     channels: "token chat_id from to username password server_name helo_name body headers topic kinds",
-    watches: "devices tags topics except online_payload offline_payload time_field",
+    watches: "devices tags topics except online_payload offline_payload online_when offline_when when until time_field",
     home_assistant: "discovery_prefix id",
     alerts: "dashboard_url broker_name time_zone",
     streams: "filters",

@@ -39,8 +39,7 @@ export const devices: Feature = {
           ofWatches.topicSilent,
           ofWatches.valueAlarm,
           ofWatches.gatewayOptionOff,
-          ofWatches.watchIncomplete,
-          ofWatches.watchUnreadable
+          ofWatches.watchIncomplete
         ]
       },
       load: () => import("./watches/layer.ts")

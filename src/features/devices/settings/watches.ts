@@ -26,9 +26,11 @@ const fields = {
   offlinePayload: setting("offline_payload", "Payload for offline", text("a payload"), "")`
     The payload by which an availability topic says that its device is offline.`,
   onlineWhen: setting("online_when", "Condition for online", condition, "")`
-    Takes the place of online_payload, as in "payload.state = 'ready'".`,
+    A message that meets this condition says that its device is online. It takes the place of online_payload, as in
+    "payload.state = 'ready'".`,
   offlineWhen: setting("offline_when", "Condition for offline", condition, "")`
-    Takes the place of offline_payload, as in "payload IN ('lost', 'disconnected')".`,
+    A message that meets this condition says that its device is offline. It takes the place of offline_payload, as in
+    "payload IN ('lost', 'disconnected')".`,
   when: setting("when", "Alert when", condition, "")`
     A topic whose last message meets this condition raises an alert, as in "payload.temp > 8". It is the SQL of message
     rules.`,

@@ -1,10 +1,13 @@
-// The traffic of devices on real nodes: with workers, with PostgreSQL, and after the loss of a machine.
+// The traffic of devices on real nodes: with workers, with PostgreSQL, on a full disk, and after the loss of a machine.
 import { rmSync } from "node:fs"
-import { expect, it } from "vitest"
+import { expect, it, onTestFinished } from "vitest"
 import { devices, putToSleep, sendToAll, StoredNode, twoNodes, wakeAll } from "../../../cluster/StoredNode.ts"
 import { onlyIf } from "../../../support/applicable.ts"
+import { DurableBroker } from "../../../support/durableBroker.ts"
 import { eventually } from "../../../support/eventually.ts"
 import { missingPostgres, PostgresDatabase } from "../../../support/PostgresServer.ts"
+import { canMount, SmallDisk } from "../../../support/SmallDisk.ts"
+import { beginMonth, day, messagesOf, pass } from "./support.ts"
 
 const patience = { patienceMillis: 90_000, pauseMillis: 200 }
 const json = async (node, ...command) => JSON.parse(await node.succeeds("ctl", ...command, "--json"))
@@ -69,4 +72,22 @@ it("is adopted with the replica of a lost machine", { timeout: 180_000 }, async 
 
 it("is adopted from PostgreSQL", { ...onlyIf(missingPostgres === undefined), timeout: 180_000 }, async () => {
   await loseNode(await twoNodes("--set", `store.url=${PostgresDatabase.create().sharedUrl}`), (_, lose) => lose())
+})
+
+it("loses no count on a full disk, and stores them when there is room", onlyIf(canMount), async () => {
+  const disk = new SmallDisk(32 * 2 ** 20)
+  onTestFinished(() => disk.remove())
+  const onDisk = (settings) => ({ ...settings, node: { ...settings.node, dataDir: disk.directory } })
+  const node = await new DurableBroker(onDisk).start()
+  onTestFinished(() => node.stop())
+  await beginMonth(node)
+  await (await node.connect(4, { clientId: "meter", keepalive: 0 })).publish("t", "1", { qos: 1 })
+  disk.keepFull()
+  await pass(node, day)
+  disk.free()
+  await eventually("the store works", () => node.broker.journal.admission.takesBulkRecords)
+  await pass(node)
+  await node.end()
+  await node.start()
+  expect(await messagesOf(node)).toBe(1)
 })

@@ -6,13 +6,11 @@ import { requestHttpSocket } from "../../../../src/broker/http/requestHttpSocket
 import { openMemory } from "../../../../src/store/MemoryEngine.ts"
 import { trafficKind } from "../../../../src/store/StoredState.ts"
 import { runInProcess } from "../../../cli/runInProcess.ts"
-import { onlyIf } from "../../../support/applicable.ts"
 import { DurableBroker } from "../../../support/durableBroker.ts"
 import { engineWith } from "../../../support/engineWith.ts"
 import { eventually } from "../../../support/eventually.ts"
 import { fromToml } from "../../../support/fromToml.ts"
 import { startInnerBroker, startInnerBrokerWithoutStore } from "../../../support/innerBroker.ts"
-import { canMount, SmallDisk } from "../../../support/SmallDisk.ts"
 import { leave } from "../../alerts/logins.ts"
 import { addCustomer, call, ok } from "../../tenants/removalSupport.ts"
 import { loginOf } from "../../tenants/support.ts"
@@ -123,22 +121,6 @@ it("waits in memory while the store is full", async () => {
   delete admission.takesBulkRecords
   await pass(node)
   expect([await messages(node), (await storedKeys(node)).length]).toEqual([{ meter: 1 }, 2])
-})
-
-it("loses no count on a full disk, and stores them when there is room", onlyIf(canMount), async () => {
-  const disk = new SmallDisk(32 * 2 ** 20)
-  onTestFinished(() => disk.remove())
-  const onDisk = (settings) => ({ ...settings, node: { ...settings.node, dataDir: disk.directory } })
-  const node = await ready(new DurableBroker(onDisk).start())
-  await (await stay(node, "meter")).publish("t", "1", { qos: 1 })
-  disk.keepFull()
-  await pass(node, day)
-  disk.free()
-  await eventually("the store works", () => node.broker.journal.admission.takesBulkRecords)
-  await pass(node)
-  await node.end()
-  await node.start()
-  expect(await messagesOf(node)).toBe(1)
 })
 
 it("counts without a store", async () => {
