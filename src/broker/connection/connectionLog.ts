@@ -213,7 +213,9 @@ const notAccepted = (
   } else if (ending === afterHttpCheck) {
     history.recordByAddress("", address, { event: "refused", peer, reason: ending.reason, mayBeProbe: true })
   } else {
-    const { because, blame = attempt === null ? "nobody" : "client", cause, reason } = ending
+    // A CONNECT that a later one has superseded locks nobody out.
+    const isBlameless = attempt === null || ending.because === takenOver
+    const { because, blame = isBlameless ? "nobody" : "client", cause, reason } = ending
     const info = { event: "refused", peer, userName, reason, because, cause, blame, login } as const
     const isLoggedIn = because === atQuota && hasLogin(ownerOf(subject))
     history.recordByAddress(claimedId, address, isLoggedIn ? { ...info, isLoggedIn } : info)
@@ -221,6 +223,8 @@ const notAccepted = (
 }
 
 const { because: atQuota } = endedFor(ReasonCode.QuotaExceeded, "")
+
+const { because: takenOver } = endedFor(ReasonCode.SessionTakenOver, "")
 
 const goneEarly = "the client or the network closed the connection before the broker accepted the client"
 
