@@ -246,7 +246,9 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     if (this.phase === Phase.Closed) return
     this.chunks.bytesReceived += chunk.length
     this.chunks.push(chunk)
-    if (this.phase === Phase.AwaitingConnect && this.services.router.remote.holdsConnect(this)) return
+    // A CONNECT that has waited through a pause would look new after the pacer.
+    const mayWait = this.phase === Phase.AwaitingConnect && this.services.cluster.reconciler?.readsOldInput !== true
+    if (mayWait && this.services.router.remote.holdsConnect(this)) return
     this.wake()
     const times = this.services.counters.times.publish
     if (this.scheduler.now >= times.dueAt) times.arrived(this.scheduler)

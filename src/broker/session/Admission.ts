@@ -34,6 +34,8 @@ export interface OpenRequest {
   readonly connection: ClientConnection
   readonly connect: Connect
   readonly expiryMillis: number
+  /** Set if the CONNECT is older than its request, because it has waited through a pause of the process. */
+  readonly arrivalToken?: number | undefined
   /** The request comes again, and has passed the limits and quotas before. */
   readonly isAdmitted?: boolean
   /** A limit or a quota is reached, so the peers were asked about this client id. */

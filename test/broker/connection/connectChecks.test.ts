@@ -131,6 +131,7 @@ const attemptIn = (scene: Scene, wake = () => {}): ConnectAttempt => {
     settings
   )
   const services = {
+    cluster: {},
     authentication: {
       chain,
       // With tenants, the ban of a client id waits for the login.

@@ -22,6 +22,21 @@ const publish = async (stage: Stage, machine: Machine, payload: string, qos: 1 |
   publisher.leave("disconnect")
 }
 
+/** The client gives up on a frozen node, and makes its clean start on another. `delay` slows the first node down. */
+const thawOldConnect = async (stage: Stage, delay: (broker: Machine["broker"]) => void): Promise<void> => {
+  const { a, b, world } = stage
+  const client = await sleeper(stage, b, "sub0", "data")
+  client.terms = { ...client.terms, cleanStart: true }
+  delay(b.broker)
+  b.process.frozen = []
+  await stage.visit(client, b, 3_000)
+  await stage.visit(client, a, 2_500)
+  world.thaw(b.process)
+  await world.advance(5_000)
+  await publish(stage, a, "later")
+  assert.deepEqual([a.broker.sessions.get("sub0")?.connected, receivedBy(client)], [true, ["later"]])
+}
+
 /** The machine gets no frames of these kinds out. */
 const mute = ({ broker: { clusteredNode: { links } } }: Machine, ...kinds: ReadonlyArray<number>): void => {
   const send = links.send.bind(links)
@@ -165,6 +180,17 @@ export const indexScenarios: Record<string, (stage: Stage) => Promise<void>> = {
     await stage.world.advance(4_000)
     assert.deepEqual([await responseTo(stage, client, stage.a), receivedBy(client)], ["resumed", ["queued"]])
   },
+
+  "FREEZE, CLEAN: an old CONNECT ends no later session, although the pacer holds CONNECTs": (stage) =>
+    thawOldConnect(stage, ({ services: { router } }) => {
+      router.remote.holdsConnect = (connection) => setTimeout(() => connection.wake(), 300) !== undefined
+    }),
+
+  "FREEZE, CLEAN: an old CONNECT ends no later session, although its login is slow": (stage) =>
+    thawOldConnect(stage, ({ sessions }) => {
+      const request = sessions.request.bind(sessions)
+      sessions.request = (open) => setTimeout(() => request(open), 300) !== undefined
+    }),
 
   "REPLACE: a copy that was sent to an overdue node only donates": async (stage) => {
     const client = await breakMove(stage, false)

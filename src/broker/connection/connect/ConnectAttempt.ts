@@ -79,6 +79,8 @@ export class ConnectAttempt {
   expiryMillis = 0
   keepAliveSeconds = 0
   passed = 0
+  /** Set if the packet has waited through a pause of the process. A slow login must not make it look new. */
+  readonly arrivalToken: number | undefined
   /** Set for a client that names an authentication method. The connection keeps it after CONNACK. */
   enhanced: EnhancedAuth | TokenRenewal | null = null
   /** A result that has come later. */
@@ -94,6 +96,8 @@ export class ConnectAttempt {
     this.names = { clientId: packet.clientId, userName: packet.username }
     this.listener = listener
     this.connection = connection
+    const { reconciler } = connection.services.cluster
+    this.arrivalToken = reconciler?.readsOldInput === true ? reconciler.arrivalToken() : undefined
   }
 
   /** Asks who the client is. The check calls this again when a later result is there. */

@@ -429,7 +429,8 @@ const requestSession = (connection: ConnectingClient, attempt: ConnectAttempt, s
   connection.aliases = OutgoingAliases.within(connect.topicAliasMaximum, services.settings.connection)
   connectionLog.authenticated(connection, names.userName)
   attempt.names = subject
-  if (sessions.request({ _tag: "Open", clientId: connection.sessionId, connection, connect, expiryMillis })) return
+  const [clientId, { arrivalToken }] = [connection.sessionId, attempt]
+  if (sessions.request({ _tag: "Open", clientId, connection, connect, expiryMillis, arrivalToken })) return
   connection.refuse({ reasonCode: ReasonCode.ServerBusy, reason: "the registry of sessions is overloaded" })
 }
 

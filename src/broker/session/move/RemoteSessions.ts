@@ -180,6 +180,8 @@ export interface Reconciler {
   afterResync(run: () => void): void
   /** The token of a CONNECT that has just been read. After a pause of the process, it may be as old as the pause. */
   arrivalToken(): number
+  /** True just after a pause of the process, while data that is read may have waited in its socket. */
+  readonly readsOldInput: boolean
   /** True if a CONNECT with this token has waited so long that its client may have connected to another node. */
   hasWaitedLong(token: number): boolean
   /** True if a node that did not know of the connection with this token has published an older will during it. */

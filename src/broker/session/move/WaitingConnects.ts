@@ -137,7 +137,7 @@ export class WaitingConnects {
   add(request: OpenRequest): void {
     const { admission, remote, services: { cluster } } = this.registry
     if (this.has(request.clientId) || remote?.holds(request.clientId, startOf(request)) === false) {
-      return this.enter({ ...request, askedAt: cluster.reconciler?.arrivalToken() ?? 0 })
+      return this.enter({ ...request, askedAt: request.arrivalToken ?? cluster.reconciler?.arrivalToken() ?? 0 })
     }
     const added = admission.admit(request)
     if (added !== undefined) this.open(request, added.owner, undefined)

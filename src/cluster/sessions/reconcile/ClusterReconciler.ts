@@ -126,6 +126,10 @@ export class ClusterReconciler implements Reconciler, BusPart {
     return this.options.clock.next() - fromMillis(this.resync.inputAgeMillis)
   }
 
+  get readsOldInput(): boolean {
+    return this.resync.inputAgeMillis > 0
+  }
+
   hasWaitedLong(token: number): boolean {
     return this.options.clock.next() - token > fromMillis(takeoverMillis)
   }
