@@ -3,6 +3,9 @@ import { Effect } from "effect"
 import { expect, it, onTestFinished } from "vitest"
 import { defaultSettings } from "../../../../src/app/settings/catalog.ts"
 import { watchDefaults } from "../../../../src/features/devices/settings/watches.ts"
+import { prefixOfWatch } from "../../../../src/features/devices/watches/keys.ts"
+import { WatchedTopics } from "../../../../src/features/devices/watches/WatchedTopics.ts"
+import { WatcherService } from "../../../../src/features/devices/watches/WatcherService.ts"
 import { awaitBatch } from "../../../../src/store/whenCommitted.ts"
 import { runInProcess } from "../../../cli/runInProcess.ts"
 import { BrokerCluster } from "../../../cluster/BrokerCluster.ts"
@@ -113,6 +116,28 @@ it.each(["restart", "crash"])("keeps the time and the alert through a %s", async
   expect(await alarms(node)).toEqual([one])
   await say(node, 4)
   expect(await alarms(node)).toEqual([])
+})
+
+it("after a crash, a retained message corrects a reading that the store lacks", async () => {
+  const node = await start(cold)
+  await say(node, 9, { retain: true })
+  await pass(11, node)
+  await node.restart()
+  node.broker.extensions.get(WatcherService).stored.isDue = () => false
+  await say(node, 4, { retain: true })
+  await node.crash()
+  expect(await alarms(node)).toEqual([])
+})
+
+it("a node whose clock is ahead does not undo a later reading of another", () => {
+  const topics = new WatchedTopics({ now: 0 }, () => {}, () => false)
+  const watch = { ...watchDefaults, name: "cold", topics: ["+"], when: "payload > 8" }
+  topics.configure([watch])
+  const key = `${prefixOfWatch(watch)}room`
+  topics.merge(key, "message", 600_000, { order: 5, breach: { millis: 0, values: "", publisher: "" } })
+  expect(topics.merge(key, "message", 300_000, { order: 9_000_000 })).toBe(false)
+  expect(topics.merge(key, "retained", 900_000, { order: 0 })).toBe(false)
+  expect(topics.merge(key, "message", 599_000, { order: 6 })).toBe(true)
 })
 
 it("many topics at once make one summary", async () => {

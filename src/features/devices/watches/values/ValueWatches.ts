@@ -67,14 +67,18 @@ export class ValueWatches {
     for (const watch of this.watches) if (watch.selector.test(message.topic)) this.read(watch, message, true)
   }
 
-  /** A retained value counts from now on, unless a message has said more. */
+  /** A retained value counts from now on, unless a later message has said more. */
   *seed(): Work<void> {
+    const { clock } = this.node.scheduler
     for (const watch of this.watches) {
       for (const filter of watch.settings.topics) {
         for (const cursor = this.node.retainer.cursor(filter); !cursor.done; yield 20) {
           const message = cursor.next(20)
           if (!message || !watch.selector.test(message.topic)) continue
-          if (!this.topics.all.has(watch.prefix + message.topic)) this.read(watch, message, false)
+          // A crash may have lost the reading of this message.
+          const row = this.topics.all.get(watch.prefix + message.topic)
+          const isNew = (row?.reading?.order ?? Infinity) < Math.floor(clock.toSystemTime(message.receivedAt))
+          if (row === undefined || isNew) this.read(watch, message, false)
         }
       }
     }
@@ -89,7 +93,8 @@ export class ValueWatches {
     const holds = lasts(watch, message, isDue)
     if (typeof holds === "string") return this.onUnreadable(watch.settings.name, message, holds)
     if (!holds && isDue && !this.reported.has(key)) this.unreported.set(key, former)
-    const order = isLive ? Math.max((row?.reading?.order ?? 0) + 1, Math.round(clock.toSystemTime(now))) : 0
+    const known = row?.reading?.order ?? 0
+    const order = isLive ? Math.max(known + 1, Math.round(clock.toSystemTime(now))) : known
     const breach = !holds ? undefined : {
       millis: Math.round(now - (former?.since ?? now)),
       values: watch.when.valuesIn(message),
