@@ -61,9 +61,6 @@ const longestTopic = 1_024
 /** A new topic looks at this many topics of a larger tenant. */
 const maxVictims = 16
 
-/** Readings that are further apart are ordered by their ages, which need no right clock. */
-const longestTransferMillis = 60_000
-
 const isFull = ({ held, settings }: TopicWatch): boolean => held.size >= settings.maxTopics
 
 export const isBreached = (one: Pick<WatchedTopic, "reading"> | undefined): boolean =>
@@ -75,10 +72,7 @@ const timeFieldOf = (covering: ReadonlyArray<TopicWatch>): string =>
 /** A transfer makes a time a little later, which must not add up. */
 const replaces = (known: WatchedTopic, event: TopicEvent, at: number, detail: Detail | undefined): boolean => {
   if (isReport(detail) && known.report !== undefined) return isLater(detail, known.report)
-  if (isReading(detail) && known.reading !== undefined) {
-    const isAgeCertain = Math.abs(at - known.at) > longestTransferMillis && detail.order * known.reading.order > 0
-    return isAgeCertain ? at > known.at : detail.order > known.reading.order
-  }
+  if (isReading(detail) && known.reading !== undefined) return detail.order > known.reading.order
   if (known.event === "retained") return event !== "retained" || at < known.at
   // One node has seen the message, and the other one its repetition.
   if (detail !== undefined && detail === known.stamp) return at < known.at

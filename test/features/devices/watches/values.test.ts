@@ -3,8 +3,6 @@ import { Effect } from "effect"
 import { expect, it, onTestFinished } from "vitest"
 import { defaultSettings } from "../../../../src/app/settings/catalog.ts"
 import { watchDefaults } from "../../../../src/features/devices/settings/watches.ts"
-import { prefixOfWatch } from "../../../../src/features/devices/watches/keys.ts"
-import { WatchedTopics } from "../../../../src/features/devices/watches/WatchedTopics.ts"
 import { WatcherService } from "../../../../src/features/devices/watches/WatcherService.ts"
 import { awaitBatch } from "../../../../src/store/whenCommitted.ts"
 import { runInProcess } from "../../../cli/runInProcess.ts"
@@ -129,17 +127,6 @@ it("after a crash, a retained message corrects a reading that the store lacks", 
   expect(await alarms(node)).toEqual([])
 })
 
-it("a node whose clock is ahead does not undo a later reading of another", () => {
-  const topics = new WatchedTopics({ now: 0 }, () => {}, () => false)
-  const watch = { ...watchDefaults, name: "cold", topics: ["+"], when: "payload > 8" }
-  topics.configure([watch])
-  const key = `${prefixOfWatch(watch)}room`
-  topics.merge(key, "message", 600_000, { order: 5, breach: { millis: 0, values: "", publisher: "" } })
-  expect(topics.merge(key, "message", 300_000, { order: 9_000_000 })).toBe(false)
-  expect(topics.merge(key, "retained", 900_000, { order: 0 })).toBe(false)
-  expect(topics.merge(key, "message", 599_000, { order: 6 })).toBe(true)
-})
-
 it("many topics at once make one summary", async () => {
   const node = await start(cold)
   for (let room = 0; room < 25; room++) await say(node, 9, { room })
@@ -187,21 +174,36 @@ it("follows a device that changes nodes, and outlasts its node", async () => {
       return [await alarms(a), await alarms(b)].every((found) => found.join() === expected.join())
     })
   }
-  const wait = (minutes) => [a, b].forEach(({ broker }) => jumpClock(broker, minutes * 60_000))
+  // No age may be on its way to the other node during a jump.
+  const [ofA, ofB] = [a, b].map(({ broker }) => broker.extensions.get(WatcherService).turn)
+  const wait = (minutes) => {
+    const jump = Effect.sync(() => [a, b].forEach(({ broker }) => jumpClock(broker, minutes * 60_000)))
+    return Effect.runPromise(ofA.withPermit(ofB.withPermit(jump)))
+  }
   const lists = (node) => async () => (await adminCall(node, "GET", "/api/v1/watches/topics")).body.total === 2
   await say(a, 9)
   await say(a, 9, { room: 2 })
   await eventually("b knows both", async () => (await pass(0, a), lists(b)()))
-  wait(6)
+  await wait(6)
   await say(b, 10)
   await say(b, 4, { room: 2 })
-  wait(5)
+  await wait(5)
   await both([one])
   await say(a, 4)
   await both([])
   await say(a, 9)
-  wait(11)
+  await wait(11)
   await both([one])
+  // The clock of a is an hour ahead, and b has not heard of its last message.
+  const { clock } = a.broker.scheduler
+  const toSystemTime = clock.toSystemTime.bind(clock)
+  clock.toSystemTime = (time) => toSystemTime(time) + 3_600_000
+  const skewed = () => new Map([["a", { millis: 3_601_000, since: 0 }]])
+  Object.defineProperty(b.broker.clusteredNode.clocks, "skewed", { get: skewed })
+  await say(a, 4, { room: 2 })
+  await say(b, 9, { room: 2 })
+  await wait(11)
+  await both([one, two])
   await cluster.kill("a")
-  expect(await alarms(b)).toEqual([one])
+  expect(await alarms(b)).toEqual([one, two])
 })

@@ -2,7 +2,7 @@
 import { Schema } from "effect"
 
 export const Reading = Schema.Struct({
-  /** A hybrid logical clock, or 0 for a retained message. Of two readings at about one time, the higher one wins. */
+  /** A hybrid logical clock, or 0 for a retained message. Of two readings of one topic, the higher one wins. */
   order: Schema.Finite,
   /** Missing while the value is fine. */
   breach: Schema.optional(Schema.Struct({

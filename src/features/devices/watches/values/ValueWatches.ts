@@ -18,7 +18,7 @@ import type { TopicWatch, WatchedTopic, WatchedTopics } from "../WatchedTopics.t
 import type { CompileCondition, MessageCondition, OnUnreadable } from "./MessageCondition.ts"
 import type { Reading } from "./Reading.ts"
 
-type Needs = Parts<"builtIn" | "extensions" | "retainer" | "scheduler">
+type Needs = Parts<"builtIn" | "clusteredNode" | "extensions" | "retainer" | "scheduler">
 
 interface ValueWatch extends TopicWatch {
   readonly when: MessageCondition
@@ -85,7 +85,7 @@ export class ValueWatches {
   }
 
   private read(watch: ValueWatch, message: Message, isLive: boolean): void {
-    const [{ node: { scheduler: { clock, now } }, topics }, key] = [this, watch.prefix + message.topic]
+    const [{ node: { scheduler: { now } }, topics }, key] = [this, watch.prefix + message.topic]
     const row = topics.all.get(key)
     if (message.retain && message.payloadLength === 0) return row && topics.forget(key)
     const former = breachOf(row)
@@ -94,13 +94,21 @@ export class ValueWatches {
     if (typeof holds === "string") return this.onUnreadable(watch.settings.name, message, holds)
     if (!holds && isDue && !this.reported.has(key)) this.unreported.set(key, former)
     const known = row?.reading?.order ?? 0
-    const order = isLive ? Math.max(known + 1, Math.round(clock.toSystemTime(now))) : known
+    const order = isLive ? Math.max(known + 1, this.clusterMillis) : known
     const breach = !holds ? undefined : {
       millis: Math.round(now - (former?.since ?? now)),
       values: watch.when.valuesIn(message),
       publisher: isOfClient(message.publisher) ? truncated(clientKeyOf(message.publisher), longestPublisher) : ""
     }
     topics.putReading(key, { order, breach })
+  }
+
+  /** A node whose clock is behind follows that of the others, or their old readings would undo its new ones. */
+  private get clusterMillis(): number {
+    const { clusteredNode, scheduler: { clock, now } } = this.node
+    let lead = 0
+    for (const { millis } of clusteredNode?.clocks.skewed.values() ?? []) lead = Math.max(lead, millis)
+    return Math.round(clock.toSystemTime(now) + lead)
   }
 
   *judge(found: Lateness, { isSure, now }: Moment): Work<void> {
