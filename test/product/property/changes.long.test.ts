@@ -279,10 +279,10 @@ const stepOfLetters = async (at: Installation, random: Random): Promise<void> =>
   }
 }
 
-const entriesOf = async (at: Installation, lane: "session" | "group") => {
-  const receiver = encodeURIComponent(lane === "group" ? filters.group : lane)
-  return (await at.call("GET", `dead-letters?receiver=${receiver}`)).dead_letters
-}
+/** What is in flight to the last member of a group becomes letters of that client. */
+const entriesOf = async (at: Installation, lane: "session" | "group") =>
+  (await at.call("GET", "dead-letters")).dead_letters
+    .filter(({ receiver }) => receiver === lane || receiver === filters[lane])
 
 const resend = async (at: Installation, lane: "session" | "group"): Promise<void> => {
   for (const { id } of await entriesOf(at, lane)) {
