@@ -157,6 +157,10 @@ describe("messages between nodes", () => {
   })
 
   it("a PUBACK comes after the peer has the message on disk: killed right after it, its durable session has it", async () => {
+    // After these times, the outbox of the publisher's node would suffice for the PUBACK.
+    const patient = { forwardTimeoutMillis: 60_000, suspicionTimeoutMillis: 60_000 }
+    await cluster.stop()
+    cluster = new BrokerCluster((all) => ({ ...all, cluster: { ...all.cluster, ...patient } }))
     const [a, b] = await nodes("a", "b")
     if (a === undefined || b === undefined) return
     const subscriber = await b.durable("s")
