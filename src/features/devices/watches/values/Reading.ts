@@ -1,4 +1,4 @@
-// What the last readable message of a topic has told a watch on values. Stores and other nodes get it as JSON.
+// A watch on values keeps one reading for each topic, from its last readable message. Stores and other nodes get it as JSON.
 import { Schema } from "effect"
 
 export const Reading = Schema.Struct({
