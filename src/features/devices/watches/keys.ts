@@ -14,6 +14,6 @@ export const prefixOfKey = (key: string): string => key.slice(0, key.indexOf("\0
 /** The topic, or the id of the sensor. */
 export const nameOfKey = (key: string): string => key.slice(key.indexOf("\0") + 1)
 
-/** A reading says nothing about another condition, so a changed watch begins anew. */
+/** A reading says nothing about another condition, so a watch whose `when` changes begins anew. */
 export const prefixOfWatch = (watch: WatchSettings): string =>
   watch.when !== "" ? `$${watch.name} ${shortDigest(watch.when)}\0` : listsSensors(watch) ? sensorPrefix : ""
