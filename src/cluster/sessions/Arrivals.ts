@@ -7,7 +7,7 @@ import { giveUpRows } from "../../broker/session/move/giveUpRows.ts"
 import { PageBudget, type Release } from "../../broker/session/move/PageBudget.ts"
 import type { SessionHead, SessionState } from "../../broker/session/move/RemoteSessions.ts"
 import { pageCost } from "../../broker/session/move/SessionReadout.ts"
-import { kindOf } from "../../config/sessionIds.ts"
+import { isOfClient, kindOf } from "../../config/sessionIds.ts"
 import type { StoredDelivery } from "../../store/Engine.ts"
 import { whenCommitted } from "../../store/whenCommitted.ts"
 import { FrameKind } from "../Bus.ts"
@@ -319,6 +319,8 @@ export class Arrivals {
     const former = move?.head?.row
     // The session has ended in the meantime, so its late messages become dead letters like its other ones.
     const giveUp = () => {
+      // Only the head names their user. If this node has forgotten it, the former holder has to make the letters.
+      if (former === undefined && deliveries.length > 0 && isOfClient(clientId)) return this.refuse(name)
       giveUpRows(sessions.services, former, this.isReplaced(name) ? "clean_start" : "session_expired", deliveries)
       taken(former === undefined ? 0 : journal.barrier())
     }

@@ -123,7 +123,27 @@ const leave = async (stage: Stage, failure?: "leaver" | "receiver"): Promise<voi
   if (failure === undefined) assert.deepEqual(client.received.map(({ payload }) => payload), payloads)
 }
 
+/** c keeps messages for the session on a. Before they arrive, the session moves to b and expires there. */
+const relayAfterExpiry = async (stage: Stage): Promise<void> => {
+  const { a, b, c, machines, network, world } = stage
+  const client = Object.assign(stage.client("sub0"), { topicFilter: "sub0" })
+  client.terms = { ...client.terms, expirySeconds: 3 }
+  await stage.visit(client, a)
+  const publisher = stage.client("pub0")
+  await stage.visit(publisher, c)
+  const heal = network.cut([["a", "c"], ["c", "a"], ["b", "c"], ["c", "b"]])
+  await world.advance(10_000)
+  await stage.visit(client, b, 3_000)
+  client.leave("disconnect")
+  for (const payload of payloads) publisher.publish(client.id, payload, 1)
+  await world.advance(6_000)
+  heal()
+  await world.advance(30_000)
+  assert.deepEqual([...new Set(lettersOn(machines, client))].sort(), payloads)
+}
+
 export const letterScenarios: Record<string, (stage: Stage) => Promise<void>> = {
+  "messages that a former node relays to an expired session become dead letters": relayAfterExpiry,
   "a resend loses no dead letter and repeats no QoS 2 message when the letters' node crashes": (stage) =>
     crashDuringResend(stage, stage.a),
   "a resend loses no dead letter and repeats no QoS 2 message when the session's node crashes": (stage) =>
