@@ -319,7 +319,7 @@ describe("features", () => {
     const ofOwnObjects = [
       /mqtt\/(?:Message|Packet)\.ts: /,
       // Their results for a topic or a client, which would cost a look-up for each packet.
-      /mqtt\/TopicTable\.ts: (?:hooked|namesSender)$/,
+      /mqtt\/TopicTable\.ts: (?:declared|hooked|namesSender)$/,
       /metrics\/Observers\.ts: unfollowed$/,
       /metrics\/Alerts\.ts: (?:lastAt|own|startedAt)$/,
       /metrics\/ledger\/TenantTraffic\.ts: peak_connections$/,

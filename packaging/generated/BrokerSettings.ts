@@ -1433,6 +1433,21 @@ export interface BrokerSettings {
     /** Whether the broker retains a copy of each birth. It is under "$sparkplug/certificates/" and its topic. So clients that have missed a birth get it, such as "emqttd sub --sparkplug", and message rules know it after a restart. Access rules check the copy by its own topic. */
     readonly retain_births?: boolean | undefined
   } | undefined
+  /** Each table [payloads.NAME] declares the format of some topics. Message rules, watches and the dashboard then read their values, and the broker reports invalid payloads (docs/reference/payloads.md). */
+  readonly payloads?: Named<{
+    /** The topics whose payloads have this format. If the filters of two tables match a topic, the narrower one counts. */
+    readonly topics?: ReadonlyArray<string> | undefined
+    /** The format of the payloads. "raw" takes its topics out of a wider filter of another table. */
+    readonly format?: "json" | "cbor" | "msgpack" | "protobuf" | "sparkplug" | "raw" | undefined
+    /** The .proto file with the message type, and the files whose types it imports. Google's well-known types are built in. */
+    readonly proto?: ReadonlyArray<string> | undefined
+    /** The Protobuf type of the payloads, as in "plant.Reading". It can stay empty if the files have only one. */
+    readonly message?: string | undefined
+    /** A file with a JSON Schema that each decoded payload has to meet. */
+    readonly schema?: string | undefined
+    /** Whether a message with an invalid payload is delivered or refused. Both raise an alert. Only a publisher with MQTT 5 and QoS 1 or 2 learns of a refusal, by the reason code 0x99. */
+    readonly invalid?: "deliver" | "refuse" | undefined
+  }> | undefined
   /** The list of devices: `emqttd ctl devices list`. It has each client id that has logged in, and is kept in the store. */
   readonly devices?: {
     /** The number of offline devices to remember, 0 to 10,000,000, on each worker, under 300 bytes each. 0 = as many as fit into 5% of its memory. One user or address gets half of them. At the limit, ids that were seen only once give way, and then new ids are not remembered. Named devices are always remembered. No client is refused. */

@@ -11,9 +11,12 @@ export const libraries: ReadonlyArray<string> = [
   "@effect/platform-node",
   "@effect/sql-pg",
   "@exodus/bytes",
+  "@msgpack/msgpack",
   "@platformatic/kafka",
   "@redis/client",
+  "ajv",
   "bcryptjs",
+  "cborg",
   "effect",
   "jose",
   "ldapts",
@@ -22,6 +25,8 @@ export const libraries: ReadonlyArray<string> = [
   "nodemailer",
   "openid-client",
   "preact",
+  "protobufjs",
+  "re2js",
   "uplot"
 ]
 

@@ -12,6 +12,7 @@ import { devices } from "../features/devices/feature.ts"
 import { homeAssistant } from "../features/homeAssistant/feature.ts"
 import { kafka } from "../features/kafka/feature.ts"
 import { messageRules } from "../features/messageRules/feature.ts"
+import { payloads } from "../features/payloads/feature.ts"
 import { plugins } from "../features/plugins/feature.ts"
 import { receipts } from "../features/receipts/feature.ts"
 import { sso } from "../features/sso/feature.ts"
@@ -22,6 +23,7 @@ import type { Feature } from "../manage/feature/Feature.ts"
 
 export const features: ReadonlyArray<Feature> = [
   plugins,
+  payloads,
   alerts,
   messageRules,
   bridges,

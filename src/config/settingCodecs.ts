@@ -29,8 +29,8 @@ interface NumberShape {
   readonly also?: "0s" | "never" | undefined
 }
 
-/** The broker reads a "pem" file, which can be an upload, or another "input" file. It writes an "output" file. */
-export type FileUse = "pem" | "input" | "output"
+/** The broker reads a "pem" or "schema" file, which can be an upload, or another "input" file. It writes an "output" file. */
+export type FileUse = "pem" | "schema" | "input" | "output"
 
 /** Says that a value makes the broker open a file, connect, listen or run a program. guard/ limits stored values by it. */
 export type ValueUse<A> =

@@ -57,7 +57,13 @@ const schedule = async (field: Fields): Promise<void> => {
 const PayloadCell = ({ of }: { readonly of: ListedDelayed }) => {
   const [shown, setShown] = useState<ShownDelayed>()
   if (shown !== undefined) {
-    return <Code of={shown.payload_encoding === "text" ? shown.payload : `base64:${shown.payload}`} most={240} lines />
+    return (
+      <Code
+        of={shown.decoded?.json ?? (shown.payload_encoding === "text" ? shown.payload : `base64:${shown.payload}`)}
+        most={240}
+        lines
+      />
+    )
   }
   const size = bytesText(of.payload_bytes)
   const load = () => ask<ShownDelayed>(`delayed/${inPath(of.id)}`).then(setShown, showError)

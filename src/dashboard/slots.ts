@@ -51,8 +51,8 @@ export const topicActions = new Slot<FunctionComponent<{ readonly topic: string 
 
 export interface ChartedValue {
   readonly topic: string
-  /** The keys within the payload. Undefined for a metric of Sparkplug B. */
-  readonly path: ReadonlyArray<string> | undefined
+  /** The keys within the payload. */
+  readonly path: ReadonlyArray<string>
   /** The maximum of the last interval, or the last state. */
   readonly last: number | string | undefined
 }

@@ -198,6 +198,7 @@ export const texts = {
       sparkplug: "Sparkplug B"
     },
     cut: (shown: string, all: string) => `the first ${shown} of ${all}`,
+    notAs: (format: string, reason: string) => `This payload cannot be read as ${format}: ${reason}.`,
     showAll: "Show all",
     download: "Download",
     list: (count: number) => `[${counted(count, "item")}]`,

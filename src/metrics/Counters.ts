@@ -256,6 +256,8 @@ export class Counters {
   connections_held_total = 0
   /** Messages that were delivered but not retained, because of a limit, a quota or the store. */
   retained_rejected_total = 0
+  /** Messages whose payload did not have the format or the schema that is declared for their topic. */
+  payloads_invalid_total = 0
   /** Messages from which a watch could not tell the state or the value of their topic. */
   watched_messages_unreadable_total = 0
   /** Messages on a new topic that the watches had no room for. */

@@ -69,7 +69,7 @@ interface Events extends DeliveryTracker {
 
   /** No later step of `publish` refuses this message. It can come from any publisher on this node. */
   messageAccepted(message: Message): void
-  /** An access rule or a plugin has refused the message. */
+  /** An access rule, a plugin or the check of its payload has refused the message. */
   messageDenied(message: Message): void
   /** The message of a client or a bridge was given to this number of sessions and other nodes. */
   published(message: Message, receivers: number, scheduler: TurnSource): void

@@ -80,6 +80,8 @@ export class TopicName {
   hooked: unknown
   /** `Hooks.sender` caches here whether the messages of the topic name their sender. Only that hook uses this field. */
   namesSender: symbol | undefined
+  /** `Hooks.payloads` caches here the declaration of the topic. Only that hook uses this field. */
+  declared: unknown
   /** The text in UTF-8, if the name has been in a TopicTable. Only that table sets this field. */
   bytes: Buffer = noBytes
 

@@ -16,6 +16,7 @@ export const parts = [
   "Access",
   "Bridges",
   "Message rules",
+  "Payloads",
   "Plugins",
   "Settings",
   "Changes",

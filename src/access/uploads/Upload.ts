@@ -1,8 +1,10 @@
-// An uploaded file with certificates, keys or revocation lists, and its form in the store. Pure. The name ends with a
-// digest of the content, so a name means the same content on every node and for ever.
+// An uploaded file with certificates, keys, revocation lists or a schema, and its form in the store. Pure. The name ends
+// with a digest of the content, so a name means the same content on every node and for ever.
 import { Result } from "effect"
 import { createHash, createPrivateKey, createPublicKey, X509Certificate } from "node:crypto"
+import { extname } from "node:path"
 import { decodeKey } from "../../base/platform/decodePem.ts"
+import { decodeText } from "../../base/platform/decodeText.ts"
 import { signedFields } from "../../base/platform/der.ts"
 import { derOf, hasPrivateKey } from "../../base/platform/pem.ts"
 import { isUploadName, largestListBytes } from "../../config/guard/filesFolder.ts"
@@ -13,14 +15,15 @@ import { stageOf } from "../certificates/rotations.ts"
 export interface Upload {
   /** Such as "server-3fa9c2d107be.pem". Stored settings name the file by it. */
   readonly name: string
-  /** PEM blocks, and nothing else. */
+  /** PEM blocks and nothing else, or the text of a schema. */
   readonly text: string
 }
 
 /** Only an upload of CRLs may be larger. */
 export const largestUploadBytes = 128 * 1024
 
-export const hasOnlyLists = (text: string): boolean => !/-----BEGIN (?!X509 CRL-)/.test(text)
+export const hasOnlyLists = (text: string): boolean =>
+  text.includes("-----BEGIN X509 CRL-") && !/-----BEGIN (?!X509 CRL-)/.test(text)
 
 export const uploadParts = ["certificate", "private_key", "public_key", "revocation_list"] as const
 export type UploadPart = (typeof uploadParts)[number]
@@ -61,7 +64,10 @@ const digestOf = (text: string): string => createHash("sha256").update(text).dig
 
 /** "My Server.crt" becomes "My-Server". */
 const stemOf = (fileName: string): string =>
-  fileName.slice(-255).replace(/^.*[/\\]/s, "").replace(/(?:-[0-9a-f]{12})?\.(?:pem|crt|cer|der|p7b|p12|pfx)$/i, "")
+  fileName.slice(-255).replace(/^.*[/\\]/s, "").replace(
+    /(?:-[0-9a-f]{12})?\.(?:pem|crt|cer|der|p7b|p12|pfx|proto|json)$/i,
+    ""
+  )
     .replace(/[^A-Za-z0-9]+/g, "-").slice(0, 64).replace(/^-|-$/g, "") || "upload"
 
 const tooLarge = "the file is larger than 128 KiB. Only CRLs may be, up to 7.75 MiB as PEM. " +
@@ -92,6 +98,19 @@ export const uploadOfPem = (fileName: string, given: string): Result.Result<Uplo
     return { name: `${stemOf(fileName)}-${digestOf(text)}.pem`, text }
   })
 
+/** The declaration that uses a schema checks its syntax. */
+export const uploadOfSchema = (fileName: string, bytes: Uint8Array): Result.Result<Upload, string> =>
+  Result.gen(function* () {
+    const text = yield* Result.mapError(decodeText(bytes), ({ line, message }) => `line ${line}: ${message}`)
+    if (text.length > largestUploadBytes) return yield* Result.fail("the schema is larger than 128 KiB")
+    // Other parts take each upload with PEM blocks for a certificate or a key.
+    if (text.includes("-----BEGIN ")) return yield* Result.fail("the file has a PEM block, so it is no schema")
+    return {
+      name: `${stemOf(fileName)}-${digestOf(text)}${fileName.slice(fileName.lastIndexOf(".")).toLowerCase()}`,
+      text
+    }
+  })
+
 export const uploadRecord = ({ name, text }: Upload): RecordRow => ({
   kind: uploadKind.name,
   key: name,
@@ -101,7 +120,7 @@ export const uploadRecord = ({ name, text }: Upload): RecordRow => ({
 /** Returns undefined if the name does not fit the content. */
 export const uploadOf = (name: string, value: Uint8Array): Upload | undefined => {
   const text = Buffer.from(value).toString()
-  return isUploadName(name) && name.endsWith(`-${digestOf(text)}.pem`) ? { name, text } : undefined
+  return isUploadName(name) && name.endsWith(`-${digestOf(text)}${extname(name)}`) ? { name, text } : undefined
 }
 
 /** The names of the uploads that have a CA of this broker begin with these. */

@@ -4,6 +4,7 @@
 import type { Message } from "../../mqtt/Message.ts"
 import type { TopicName } from "../../mqtt/TopicTable.ts"
 import type { Birth, KeptBirth } from "./Births.ts"
+import type { PayloadFormats } from "./decodePayload.ts"
 import type { PublishResult } from "./PublishResult.ts"
 import type { Source } from "./Source.ts"
 
@@ -57,6 +58,11 @@ export interface BirthKeeper {
   follow(filters: ReadonlyArray<string>): void
 }
 
+export interface PayloadHooks extends PayloadFormats {
+  /** Checks the payload, and returns false to refuse the message. A delayed message comes again when it is due. */
+  admits(message: Message, mayRefuse: boolean, isDelayed: boolean): boolean
+}
+
 /** The message rules do long work on a large message in slices, before the router brings it to them. */
 export interface MessagePreparer {
   /**
@@ -107,6 +113,8 @@ export interface Hooks {
   births: BirthKeeper | null
   /** Null: the node has no message rules. */
   preparer: MessagePreparer | null
+  /** Null: no topic has a declared format. */
+  payloads: PayloadHooks | null
   /** Null in a build without receipts. */
   receipts: ReceiptHooks | null
   /** Null: no topic has a verified sender. */

@@ -80,7 +80,7 @@ export const unstorable: PublishResult = refusedWith(ReasonCode.QuotaExceeded)
 
 const overQuota = refusedWith(ReasonCode.QuotaExceeded)
 const tooLarge = refusedWith(ReasonCode.PacketTooLarge)
-const payloadInvalid = refusedWith(ReasonCode.PayloadFormatInvalid)
+export const payloadInvalid = refusedWith(ReasonCode.PayloadFormatInvalid)
 
 /** These limits refuse the messages of all owners alike, and pass by themselves. */
 const commonLimits: ReadonlySet<string> = new Set([
@@ -117,6 +117,7 @@ export const makePublish = (parts: PublishParts): Publish => {
     messages: null,
     preparer: null,
     births: null,
+    payloads: null,
     receipts: null,
     sender: null
   }
@@ -185,6 +186,11 @@ export const makePublish = (parts: PublishParts): Publish => {
       }
       const refusal = source.ackMode === AckMode.ReasonCode ? refusalOf(parts, message) : undefined
       if (refusal !== undefined) return refusal
+    }
+    if (hooks.payloads?.admits(message, source.ackMode !== AckMode.None, keep !== undefined) === false) {
+      counters.messages_refused_total++
+      observers.messageDenied?.(message)
+      return payloadInvalid
     }
     if (keep !== undefined) {
       const record = keep()

@@ -119,6 +119,10 @@ export const subOptions = {
     help: "Print messages in this format: %t topic, %p payload, %q QoS, %I time, %j JSON (docs/reference/client.md)"
   },
   pretty: { names: ["--pretty"], help: "Spread the JSON of -F %j and -F %J over several lines" },
+  decode: {
+    names: ["--decode"],
+    help: "Print payloads in a format that the broker declares as JSON. It needs access to $SYS/payloads"
+  },
   sparkplug: {
     names: ["--sparkplug"],
     help: "Print Sparkplug B as JSON, and subscribe to its births too. On a terminal it is JSON anyway, except with -F"

@@ -97,6 +97,10 @@ const subRequest = (args: SubArguments, warn: Warn) => {
 export const sub = async (args: SubArguments, warn: Warn): Promise<number> => {
   const request = subRequest(args, warn)
   const { count = Infinity, debug, broker, keptBirths, properties, replay, session, share, sparkplug } = request
+  const isForPerson = process.stdout.isTTY && !args.has("format") && broker.owner !== undefined
+  const declared = args.has("decode") || isForPerson
+    ? await (await import("./declaredPrinting.ts")).declaredPrinting(broker, session, args.has("decode"), warn)
+    : undefined
   /** Undefined while there is no connection. */
   let client: BrokerClient | undefined
   let connecting: Promise<BrokerClient> | undefined
@@ -152,7 +156,8 @@ export const sub = async (args: SubArguments, warn: Warn): Promise<number> => {
     if (request.removeRetained && retain) output.whenWritten(() => remove(topic))
     if (share === 1 || Math.random() < share) {
       for (const birth of keptBirths?.upTo(time) ?? []) sparkplug?.note(birth.topic, birth.payload)
-      const payload = sparkplug?.payloadOf(topic, delivery.payload) ?? delivery.payload
+      const payload = declared?.({ topic, payload: delivery.payload, retain }) ??
+        sparkplug?.payloadOf(topic, delivery.payload) ?? delivery.payload
       const text = request.format({ topic, payload, qos, retain, packetIdentifier, properties }, time, warn)
       if (text !== undefined) output.write(text)
       if (output.isFull) client?.pause()

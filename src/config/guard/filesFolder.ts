@@ -15,7 +15,11 @@ export const uploadsFolder = ({ dataDir, worker }: { readonly dataDir: string; r
   filesFolder(worker > 1 ? path.dirname(dataDir) : dataDir)
 
 /** The name of an upload ends with a digest of its content. */
-export const isUploadName = (name: string): boolean => /^[A-Za-z0-9][\w.-]{0,63}-[0-9a-f]{12}\.pem$/.test(name)
+export const isUploadName = (name: string): boolean =>
+  /^[A-Za-z0-9][\w.-]{0,63}-[0-9a-f]{12}\.(?:pem|proto|json)$/.test(name)
+
+/** A file with such a name is uploaded as a schema of payloads, and any other as certificates or keys. */
+export const isSchemaName = (name: string): boolean => /\.(?:proto|json)$/i.test(name)
 
 /** An upload of CRLs, as PEM. That is 100,000 entries with serial numbers of 20 bytes and a reason. */
 export const largestListBytes = 7.75 * 2 ** 20
@@ -41,7 +45,9 @@ const realPath = (file: string): string =>
 export const pathError = (folder: string, given: string, kind: FileUse): string | undefined => {
   const location = `the folder "${filesFolderName}" of the data directory`
   if (!isPlainPath(given)) {
-    const example = kind === "pem" ? "the name of an upload (emqttd ctl files add FILE)" : `"name.txt"`
+    const example = kind === "pem" || kind === "schema"
+      ? "the name of an upload (emqttd ctl files add FILE)"
+      : `"name.txt"`
     return `expected a path within ${location}, such as ${example}. Other paths belong in the settings file`
   }
   try {

@@ -1,5 +1,6 @@
 // Guesses what the bytes of a payload are, and compares two payloads.
 import { tryOr } from "../../base/std/errors.ts"
+import type { DecodedPayload } from "../../manage/retained/api.ts"
 import type { SparkplugPayload, ValuesByName } from "../../mqtt/sparkplug/decodeSparkplug.ts"
 
 type Guessed =
@@ -7,9 +8,12 @@ type Guessed =
   | { readonly kind: "json"; readonly text: string; readonly value: object }
   | { readonly kind: "image"; readonly text: string; readonly type: string }
 
-/** Sparkplug B is not guessed: its topic tells it. `notSparkplug` says why a payload on such a topic is something else. */
+/**
+ * A binary format is not guessed: its topic tells it. `format` names the one that the broker has decoded, and `notAs`
+ * says why a payload on such a topic is something else.
+ */
 export type Content =
-  | Guessed & { readonly notSparkplug?: string }
+  | Guessed & { readonly format?: string; readonly notAs?: { readonly format: string; readonly error: string } }
   | {
     readonly kind: "sparkplug"
     readonly text: string
@@ -64,6 +68,16 @@ export const contentOf = (bytes: Uint8Array, isCut = false): Guessed => {
   if (Number.isFinite(value)) return { kind: "number", text }
   return typeof value === "object" && value !== null ? { kind: "json", text, value } : { kind: "text", text }
 }
+
+/** Shows the value that the broker has decoded in place of the bytes. */
+export const decodedContent = (
+  { error = "", format, json }: DecodedPayload,
+  bytes: Uint8Array,
+  isCut: boolean
+): Content =>
+  json === undefined
+    ? { ...contentOf(bytes, isCut), notAs: { format, error } }
+    : { ...contentOf(new TextEncoder().encode(json)), format }
 
 const deepest = 6
 

@@ -5,6 +5,7 @@ import { plainText } from "../widgets/Form.tsx"
 import type { ControlProps } from "./ControlProps.ts"
 import { type FieldContent, hidden, isBlank, isEmpty, isPassword, linesOf, type Row, textOf } from "./draft.ts"
 import { PemFile } from "./PemFile.tsx"
+import { SchemaFiles } from "./SchemaFiles.tsx"
 
 const t = texts.editor
 
@@ -12,6 +13,13 @@ export const Control = (props: ControlProps) => {
   const { declaration, enter, entry, example = "", fallback, ties } = props
   const { choices, kind, required, use } = declaration
   if (typeof entry !== "string") return <Rows {...props} rows={entry} />
+  if (use === "schema") {
+    return (
+      <SchemaFiles {...props} entry={entry} isList={kind === "list"}>
+        <Control {...props} declaration={{ ...declaration, use: "input" }} />
+      </SchemaFiles>
+    )
+  }
   const placeholder = required || isEmpty(fallback) ? example : textOf(fallback)
   const onInput = ({ currentTarget }: { readonly currentTarget: { readonly value: string } }) =>
     enter(currentTarget.value)

@@ -26,7 +26,7 @@ export const isOwnCa = ({ name }: ListedFile): boolean => /^emqttd-(?:client-)?a
 /** The broker takes a little less. This limit keeps the page from reading a file that was chosen by mistake. */
 const maxBytes = 8 * 2 ** 20
 
-const upload = async (file: File, passphrase?: string): Promise<ListedFile> => {
+export const upload = async (file: File, passphrase?: string): Promise<ListedFile> => {
   if (file.size > maxBytes) throw new Error(t.tooLarge(bytesText(file.size)))
   const content = toBase64(new Uint8Array(await file.arrayBuffer()))
   return (await change("POST", "files", { name: file.name, content, encoding: "base64", passphrase })).json()
@@ -40,7 +40,9 @@ export const PemFile = ({ declaration: { key }, enter, entry, ties }: ControlPro
   const files = useLive<FilesList>("files").value?.files ?? []
   const wanted = pemContents.get(key)
   const offered = key === "certificate" || key === "key" ? files.filter((file) => !isOwnCa(file)) : files
-  const fitting = offered.filter(({ contains }) => wanted === undefined || contains.includes(wanted))
+  const fitting = offered.filter(({ contains }) =>
+    wanted === undefined ? !contains.includes("schema") : contains.includes(wanted)
+  )
   const certificate = key === "key" ? undefined : files.find(({ name }) => name === entry)?.certificate
   /** The key follows its certificate. */
   const select = (name: string, file = files.find((one) => one.name === name)) => {

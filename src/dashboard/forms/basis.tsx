@@ -6,7 +6,7 @@ import { ask, mayChange, messageOf } from "../state/api.ts"
 import type { Fetched } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { Alert } from "../widgets/notices.tsx"
-import { type Basis, type Draft, freeName, textIn } from "./draft.ts"
+import { type Basis, type Draft, freeName, textIn, valueOf } from "./draft.ts"
 
 type WithTasks = Basis & Pick<ConfigSchema, "tasks">
 
@@ -63,6 +63,13 @@ export interface OpenDraft extends Draft {
   readonly isEntered: (key: string) => boolean
   readonly enter: (entries: Draft["entries"]) => void
   readonly rename: (name: string) => void
+}
+
+/** Returns the items of a field that is a list. */
+export const listIn = (draft: OpenDraft, key: string): ReadonlyArray<string> => {
+  const declaration = draft.table.settings.find((one) => one.key === key)
+  const value = declaration && valueOf(declaration, draft.text(key))
+  return Array.isArray(value) ? value.map(String) : []
 }
 
 interface Proposal {

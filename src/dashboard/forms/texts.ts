@@ -90,7 +90,8 @@ export const formTexts = {
       certificate: "certificate",
       private_key: "private key",
       public_key: "public key",
-      revocation_list: "revocation list"
+      revocation_list: "revocation list",
+      schema: "schema"
     },
     ownCa: "the broker's CA, which signs its certificates",
     clientCa: "the broker's CA for client certificates",

@@ -63,9 +63,9 @@ const publish = async (field: Fields): Promise<ComponentChildren> => {
   return null
 }
 
-/** A text field would change a carriage return, and a cut payload is not the same message. */
+/** A text field would change a carriage return, and a cut or decoded payload is not the same message. */
 const editableText = (value: Value | undefined): string => {
-  if (value === undefined || value.start.length < value.payload_bytes) return ""
+  if (value === undefined || value.decoded?.json || value.start.length < value.payload_bytes) return ""
   const { kind, text } = value.content
   return (kind === "text" || kind === "number" || kind === "json") && !text.includes("\r") ? text : ""
 }

@@ -26,7 +26,7 @@ const lineOf = (
   topic: string,
   { at, content, payload_bytes, publisher, qos, retain, start, tenant }: Value
 ): string => {
-  const body = content.kind === "binary" || content.kind === "image" || content.kind === "sparkplug"
+  const body = content.kind === "binary" || content.kind === "image" || content.kind === "sparkplug" || content.format
     ? { payload: toBase64(start), payload_encoding: "base64" }
     : { payload: content.text, payload_encoding: "text" }
   return `${
@@ -133,7 +133,11 @@ export const Values = ({ followed: { response, values }, stream, topic }: Props)
               title: c.value,
               cell: (row) => (
                 <code class="one-line">
-                  <Preview of={row.content.text} isCut={row.start.length < row.payload_bytes} most={56} />
+                  <Preview
+                    of={row.content.text}
+                    isCut={!row.decoded?.json && row.start.length < row.payload_bytes}
+                    most={56}
+                  />
                 </code>
               )
             }
@@ -173,9 +177,7 @@ const FieldButton = ({ children, field }: { readonly field: ChartedField; readon
 }
 
 const SparkplugNotes = ({ of }: { readonly of: Content }) => {
-  if (of.kind !== "sparkplug") {
-    return of.notSparkplug === undefined ? null : <p class="note warn">{t.notSparkplug(of.notSparkplug)}</p>
-  }
+  if (of.kind !== "sparkplug") return null
   const error = firstError(of.payload.metrics)
   return (
     <>

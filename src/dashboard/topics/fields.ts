@@ -17,9 +17,8 @@ export const fieldAt = (topic: string, path: ReadonlyArray<string>): ChartedFiel
 
 export const nameOf = ({ field, topic }: ChartedField): string => isSparkplug(topic) ? field : keysOf(field).join(".")
 
-/** Undefined for a metric of Sparkplug B. */
-export const pathOf = ({ field, topic }: ChartedField): ReadonlyArray<string> | undefined =>
-  isSparkplug(topic) ? undefined : field === "" ? [] : keysOf(field)
+export const pathOf = ({ field, topic }: ChartedField): ReadonlyArray<string> =>
+  isSparkplug(topic) ? [field] : field === "" ? [] : keysOf(field)
 
 const partOf = (value: unknown, key: string): unknown =>
   typeof value === "object" && value !== null && Object.hasOwn(value, key) ? Reflect.get(value, key) : undefined

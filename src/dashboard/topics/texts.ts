@@ -51,7 +51,6 @@ export const topicTexts = {
     wholeSparkplug: "With types, times and properties",
     noBirth: "The broker knows no birth for these aliases. They get names when the device publishes its birth again.",
     badMetric: (reason: string) => `A metric cannot be decoded: ${reason}.`,
-    notSparkplug: (reason: string) => `This payload cannot be read as Sparkplug B: ${reason}.`,
     publish: {
       open: "Publish…",
       verb: "Publish",

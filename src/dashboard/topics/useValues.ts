@@ -7,7 +7,7 @@ import { MetricNames } from "../../mqtt/sparkplug/MetricNames.ts"
 import { ProtobufError } from "../../mqtt/sparkplug/readProtobuf.ts"
 import { sparkplugTopic } from "../../mqtt/sparkplug/sparkplugTopic.ts"
 import { bodyDamaged, bodyTooLarge, type CompressedBody, compressedBody } from "../../mqtt/sparkplug/wirePayload.ts"
-import { type Content, contentOf, fromBase64, jsonText } from "../format/payload.ts"
+import { type Content, contentOf, decodedContent, fromBase64, jsonText } from "../format/payload.ts"
 import { ask, messageOf, request, withQuery } from "../state/api.ts"
 import { type Fetched, useResponses } from "../state/live.ts"
 
@@ -47,13 +47,15 @@ const withResponse = async (
   const { birth_at: birthAt, values: arrived = [] } = response.value ?? {}
   const birth = birthAt === undefined || birthAt === known.birth?.at ? known.birth : await loadBirth(topic)
   const valueOf = async (value: TopicValue): Promise<Value> => {
-    const { at, id, payload, payload_bytes: size } = value
+    const { at, decoded, id, payload, payload_bytes: size } = value
     const given = fromBase64(payload)
-    const loads = wantsWhole && value === arrived.at(-1) && given.length < size && size <= maxLoadedBytes
+    const loads = wantsWhole && !decoded && value === arrived.at(-1) && given.length < size && size <= maxLoadedBytes
     // The broker has only the latest payload as a whole. If another has come since, this one shows that it is cut.
     const start = loads ? await loadPayload(topic, id).catch(() => given) : given
     await unpack(topic, start)
-    const read = readerOf(topic, [birth, known.birth].find((one) => one && one.at - birthLeewayMillis <= at)?.names)
+    const read: ReadPayload = decoded
+      ? (bytes, isCut) => decodedContent(decoded, bytes, isCut)
+      : readerOf(topic, [birth, known.birth].find((one) => one && one.at - birthLeewayMillis <= at)?.names)
     return { ...value, start, read, content: read(start, start.length < size) }
   }
   const fresh = await Promise.all(arrived.filter(({ id }) => !known.values.some((one) => one.id === id)).map(valueOf))
@@ -106,7 +108,9 @@ export const unpack = async (topic: string, bytes: Uint8Array): Promise<void> =>
 const readerOf = (topic: string, names?: MetricNames): ReadPayload => (bytes, isCut) => {
   if (isCut || bytes.length === 0 || sparkplugTopic(topic) === undefined) return contentOf(bytes, isCut)
   const payload = decodeSparkplug(unpacked.get(bytes) ?? bytes, names)
-  if (payload instanceof ProtobufError) return { ...contentOf(bytes), notSparkplug: payload.message }
+  if (payload instanceof ProtobufError) {
+    return { ...contentOf(bytes), notAs: { format: "Sparkplug B", error: payload.message } }
+  }
   const value = valuesByName(payload.metrics)
   return { kind: "sparkplug", text: jsonText(value), value, payload }
 }

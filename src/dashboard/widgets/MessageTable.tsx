@@ -1,8 +1,9 @@
 // A table of messages with their payloads, page by page. A page may be large, so it is loaded once and is not live.
 import { useEffect, useMemo, useState } from "preact/hooks"
 import type { Missing } from "../../manage/combining.ts"
+import type { DecodedPayload } from "../../manage/retained/api.ts"
 import { bytesText } from "../format/numbers.ts"
-import { fromBase64 } from "../format/payload.ts"
+import { contentOf, decodedContent, fromBase64 } from "../format/payload.ts"
 import { ask, messageOf } from "../state/api.ts"
 import type { Fetched } from "../state/live.ts"
 import { clientText } from "../state/tenants.ts"
@@ -17,6 +18,7 @@ interface ShownMessage {
   readonly topic: string
   readonly payload: string
   readonly payload_encoding: "text" | "base64"
+  readonly decoded?: DecodedPayload | undefined
   readonly payload_bytes?: number
   readonly qos: number
   readonly publisher: string
@@ -51,17 +53,22 @@ export const useMessages = <Page extends MessagePage<object>>(
 
 const shortPayload = 80
 
-const PayloadCell = ({ of: { payload, payload_bytes, payload_encoding } }: { readonly of: ShownMessage }) => {
+export const PayloadCell = (
+  { of: { decoded, payload, payload_bytes, payload_encoding } }: { readonly of: ShownMessage }
+) => {
   const [isOpen, setOpen] = useState(false)
   const isText = payload_encoding === "text"
   const bytes = useMemo(() => isText ? new TextEncoder().encode(payload) : fromBase64(payload), [payload, isText])
   const size = payload_bytes ?? bytes.length
-  if (size === 0) return <span class="quiet">{bytesText(0)}</span>
-  if (isText && payload.length <= shortPayload) return <Code of={payload} lines />
-  const loadAll = () => Promise.reject(new Error("The broker shows only the first MiB of a queued message."))
-  return isOpen ? <Payload start={bytes} size={size} loadAll={loadAll} /> : (
+  if (size === 0 && !decoded) return <span class="quiet">{bytesText(0)}</span>
+  if (isText && !decoded && payload.length <= shortPayload) return <Code of={payload} lines />
+  const loadAll = () => Promise.reject(new Error("The broker shows only the start of this message."))
+  const read = (start: Uint8Array, isCut: boolean) =>
+    decoded ? decodedContent(decoded, start, isCut) : contentOf(start, isCut)
+  const text = decoded?.json ?? (isText ? payload : undefined)
+  return isOpen ? <Payload start={bytes} size={size} loadAll={loadAll} read={read} /> : (
     <>
-      {isText && <Code of={`${payload.slice(0, shortPayload)}…`} lines />}{" "}
+      {text && <Code of={text.length > shortPayload ? `${text.slice(0, shortPayload)}…` : text} lines />}{" "}
       <button class="link" onClick={() => setOpen(true)}>Show {bytesText(size)}</button>
     </>
   )

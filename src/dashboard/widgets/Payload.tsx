@@ -6,7 +6,7 @@ import { bytesText } from "../format/numbers.ts"
 import { type Content, contentOf, leadingFields, toBase64 } from "../format/payload.ts"
 import { texts } from "../texts.ts"
 import { showError } from "./notices.tsx"
-import { Text } from "./Text.tsx"
+import { Paragraph, Text } from "./Text.tsx"
 
 const t = texts.payload
 
@@ -47,21 +47,26 @@ export const Payload = ({ loadAll, read = contentOf, showField = asItIs, size, s
     bytes
   ])
   const whole = async () => isCut ? await loadAll() : bytes
+  const { format, notAs } = content.kind === "sparkplug" ? {} : content
+  const isPart = isCut && format === undefined
   const view = () => {
     // oxlint-disable-next-line react/forbid-dom-props -- the type is one of ours, and the rest is base64
     if (image !== false) return <img src={image} alt={t.kinds.image} />
-    if ("value" in content && size <= maxFolded) return <Json value={content.value} showField={showField} />
+    if ("value" in content && (format ? content.text.length : size) <= maxFolded) {
+      return <Json value={content.value} showField={showField} />
+    }
     const text = <Text of={content.text} most={Infinity} lines />
-    return !isCut && (content.kind === "number" || content.kind === "text") ? showField([], content.text, text) : text
+    return !isPart && (content.kind === "number" || content.kind === "text") ? showField([], content.text, text) : text
   }
   return (
     <div class="payload">
       <div class={`content ${content.kind}-content`} tabIndex={0}>{view()}</div>
       <div class="row quiet">
         <span>
-          {t.kinds[content.kind]} · {isCut ? t.cut(bytesText(bytes.length), bytesText(size)) : bytesText(size)}
+          {format ?? t.kinds[content.kind]} ·{" "}
+          {isPart ? t.cut(bytesText(bytes.length), bytesText(size)) : bytesText(size)}
         </span>
-        {isCut && size <= maxShown && (
+        {isPart && size <= maxShown && (
           <button
             class="plain"
             onClick={() => whole().then((all) => setLoaded({ start, all }), showError)}
@@ -73,6 +78,7 @@ export const Payload = ({ loadAll, read = contentOf, showField = asItIs, size, s
           {t.download}
         </button>
       </div>
+      {notAs && <Paragraph class="note warn" of={t.notAs(notAs.format, notAs.error)} />}
     </div>
   )
 }

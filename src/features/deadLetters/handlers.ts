@@ -32,6 +32,7 @@ type Needs = Parts<
   | "extensions"
   | "journal"
   | "log"
+  | "publish"
   | "rules"
   | "scheduler"
   | "sessions"

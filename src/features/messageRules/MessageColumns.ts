@@ -1,6 +1,6 @@
 // The fields of a message for the SQL of message rules, with the names that EMQX gives them. A field is computed when
 // a rule reads it, and all rules share the decoded payload.
-import type { BirthKeeper } from "../../broker/publish/MessageHooks.ts"
+import { type Decoded, decodePayload, type FormatSources } from "../../broker/publish/decodePayload.ts"
 import { isOfTenant, kindOf, shownId, shownTenant } from "../../config/sessionIds.ts"
 import { messageOwner } from "../../metrics/ledger/Owner.ts"
 import type { Message } from "../../mqtt/Message.ts"
@@ -15,7 +15,7 @@ export interface MessageInfo {
   readonly node: string
   /** In ms since 1970. */
   readonly timestamp: number
-  readonly births?: BirthKeeper | null
+  readonly formats?: FormatSources
 }
 
 /** The fields that `*` selects. */
@@ -105,7 +105,11 @@ export class MessageColumns implements Columns {
   }
 
   metricNames(): MetricNames | undefined {
-    return this.info.births?.of(this.message.topic)?.names
+    return this.info.formats?.births?.of(this.message.topic)?.names
+  }
+
+  decode(): Decoded | undefined {
+    return this.info.formats && decodePayload(this.info.formats, this.message)
   }
 
   get(name: string): Value | undefined {

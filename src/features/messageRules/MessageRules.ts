@@ -266,7 +266,8 @@ export class MessageRules {
         const id = newMessageId()
         const withId = {
           names: ["id", ...columns.names],
-          get: (name: string) => name === "id" ? id : columns.get(name)
+          get: (name: string) => name === "id" ? id : columns.get(name),
+          decode: () => columns.decode?.()
         }
         for (const active of byEvent.get(event) ?? []) {
           this.sessionOf(active)?.keep(active.rule.resultsOf(withId, 0, scheduler.now, json))

@@ -74,7 +74,7 @@ export class RuleEvents implements Observer {
     // The column `tenant` of the message is that of its publisher.
     const names = [...new Set([...columns.names.filter((name) => name !== "tenant"), ...Object.keys(own)])]
     const get = (name: string) => name === "tenant" || Object.hasOwn(own, name) ? own[name] : columns.get(name)
-    this.parts.tell(event, { names, get }, json)
+    this.parts.tell(event, { names, get, decode: () => columns.decode?.() }, json)
   }
 
   /** `activated_at` and `deactivated_at` are in microseconds, as in EMQX. */

@@ -12,7 +12,7 @@ export interface UnreadableExample extends MessageLabel {
   readonly at: number
   /** Says what is wrong, without quoting the payload. */
   readonly reason: string
-  /** Counted from 1: characters of a text, bytes otherwise. */
+  /** Counted from 1: characters of a text, bytes otherwise. It is 0 for a binary format. */
   readonly position: number
   /** The part of the payload around the position. */
   readonly excerpt: string
@@ -46,7 +46,10 @@ export const excerptOf = ({ error: { at }, source }: Unreadable): string => {
   return `${from > 0 ? "…" : ""}${part}${to < source.length ? "…" : ""}`
 }
 
-const errorOf = ({ error: { at, reason } }: Unreadable) => ({ reason, position: at + 1 })
+const errorOf = ({ error: { at, reason }, format }: Unreadable) => ({
+  reason: at < 0 ? `it is not ${format}: ${reason}` : reason,
+  position: at + 1
+})
 
 export class RuleNotices {
   /** The number of messages that the rule could not read as JSON. */
@@ -73,7 +76,11 @@ export class RuleNotices {
     if (unreadable !== undefined) {
       this.unreadable++
       this.last = { unreadable, label: messageLabelOf(columns), at: Date.now() }
-      this.warn("message rule: a payload is not JSON, so its parts are null", columns, errorOf(unreadable))
+      this.warn(
+        `message rule: a payload is not ${unreadable.format}, so its parts are null`,
+        columns,
+        errorOf(unreadable)
+      )
     }
     if (notSparkplug !== undefined) {
       this.warn("message rule: a payload is not Sparkplug B, so its parts are null", columns, { reason: notSparkplug })

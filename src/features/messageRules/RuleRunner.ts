@@ -69,7 +69,7 @@ export class RuleRunner implements MessagePreparer {
     const columns = new MessageColumns(message, {
       id,
       node: settings.node.name,
-      births: publish.hooks.births,
+      formats: publish.hooks,
       timestamp: Math.round(scheduler.clock.toSystemTime(message.receivedAt))
     })
     return this.last = { id, message, columns, json: new JsonMemo(), outcomes: undefined }

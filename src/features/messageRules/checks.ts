@@ -11,8 +11,8 @@ const noticesOf = ({ dropped, lastUnreadable: last, state, unreadable, warnings:
   const tooLarge = dropped["too_large"] ?? 0
   return [
     last !== undefined && Date.now() - last.at < dayMillis &&
-    `It could not read ${counted(unreadable, "payload")} as JSON. ` +
-      `The last one: ${last.reason} at position ${last.position}.`,
+    `It could not read ${counted(unreadable, "payload")}${last.position === 0 ? "" : " as JSON"}. ` +
+      `The last one: ${last.reason}${last.position === 0 ? "" : ` at position ${last.position}`}.`,
     tooLarge > 0 && `It has dropped the results of ${counted(tooLarge, "message")} at a limit, which the log names.`,
     warning !== undefined && state !== "disabled" && `It has a warning: ${warning}`
   ].filter((notice) => notice !== false)

@@ -40,10 +40,10 @@ const list = Command.make("list", {}, () =>
   })).pipe(Command.withDescription("List the message rules and what became of their results"))
 
 const unreadableRows = ({ last_unreadable: last, unreadable }: ListedMessageRule): Array<Array<string>> => [
-  ["not JSON", `${unreadable} messages`],
+  [last?.position === 0 ? "not readable" : "not JSON", `${unreadable} messages`],
   ...last === undefined ? [] : [
     ["last of them", `${timeText(last.at)} ${plain(last.topic)} from ${plain(last.client_id)}`],
-    ["", `${plain(last.reason)} at position ${last.position}`],
+    ["", `${plain(last.reason)}${last.position === 0 ? "" : ` at position ${last.position}`}`],
     ...last.excerpt === undefined ? [] : [["", plain(last.excerpt)]]
   ]
 ]

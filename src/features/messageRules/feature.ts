@@ -13,7 +13,7 @@ export const messageRules: Feature = {
   settings,
   management,
   costs: { isNeeded: ({ message_rules }) => message_rules.length > 0, load: () => import("./costs.ts") },
-  uses: ["alerts", "bridges"],
+  uses: ["alerts", "bridges", "payloads"],
   alerts,
   extensions: [{
     noun: "message rule",

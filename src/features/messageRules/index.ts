@@ -16,6 +16,7 @@ export { Unfit } from "./sinks/writeFitting.ts"
 export type { Statement } from "./sql/Syntax.ts"
 export {
   bytesOf,
+  decodedName,
   isList,
   jsonOf,
   newMap,

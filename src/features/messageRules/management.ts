@@ -34,8 +34,8 @@ export const management: Management = {
       ({ form, tables }) => ({ ...form, hasTables: tables !== undefined })
     )
   }),
-  commands: async () => ({
-    emqttd: [placed(60, (await import("./cli/command.ts")).ruleCommand)],
+  commands: async (host) => ({
+    emqttd: [placed(60, (await import("./cli/command.ts")).ruleCommand(host))],
     ctl: [(await import("./ctl.ts")).messageRulesCommand]
   })
 }

@@ -2,7 +2,17 @@
 // sinks decide how a value is written, because a statement, a line and a URL need different forms. Pure.
 import { Data, Result } from "effect"
 import { splitTemplate } from "../../base/std/template.ts"
-import { bytesOf, jsonOf, parseJson, partOf, type Step, textOf, type Value, type ValueMap } from "./sql/Value.ts"
+import {
+  bytesOf,
+  decodedName,
+  jsonOf,
+  parseJson,
+  partOf,
+  type Step,
+  textOf,
+  type Value,
+  type ValueMap
+} from "./sql/Value.ts"
 
 export interface Template {
   /** The texts before, between and after the placeholders. There is one text more than there are paths. */
@@ -65,8 +75,9 @@ const read = (text: string): Value | undefined => {
 
 /** Null if the result has no such part. A text along the path, such as the payload, is read as JSON. */
 export const valueAt = (result: ValueMap, path: ReadonlyArray<Step>): Value => {
-  let found: Value | undefined = result
-  for (const one of path) {
+  const decoded = path.length > 1 ? partOf(result, decodedName(path[0] ?? "")) : undefined
+  let found: Value | undefined = decoded === undefined ? result : decoded
+  for (const one of decoded === undefined ? path : path.slice(1)) {
     while (typeof found === "string") found = read(found)
     found = partOf(found, one)
   }

@@ -2,20 +2,12 @@
 import { Effect, Result } from "effect"
 import type { Work } from "../../base/otp/inSlices.ts"
 import { Invalid } from "../../manage/errors.ts"
-import { Author } from "../../manage/Principal.ts"
+import { distinctMessages, maxTriedMessages } from "../../manage/messages/distinctMessages.ts"
+import { type RecentMessage, recentMessages } from "../../manage/messages/recentMessages.ts"
 import { nodeName, type Parts, runInSlices } from "../../manage/server/NodeParts.ts"
-import { openCursor } from "../../manage/streams/openRange.ts"
 import { Message } from "../../mqtt/Message.ts"
 import { matches, validateTopicName } from "../../mqtt/Topic.ts"
-import {
-  distinctMessages,
-  maxTriedMessages,
-  type RuleDraft,
-  type RuleDryRun,
-  type RuleRemark,
-  type TableDraft,
-  type TriedMessage
-} from "./dryRun/api.ts"
+import { type RuleDraft, type RuleDryRun, type RuleRemark, type TableDraft, type TriedMessage } from "./dryRun/api.ts"
 import { MessageColumns } from "./MessageColumns.ts"
 import { lintTemplate, unusedFields } from "./ruleWarnings.ts"
 import { newMessageId } from "./RunningRule.ts"
@@ -74,7 +66,7 @@ const tryOnMessages = Effect.fnUntraced(
     rule: ParsedRule,
     examples: RuleDraft["messages"]
   ) {
-    const { publish: { hooks: { births } }, scheduler } = node
+    const { publish: { hooks: formats }, scheduler } = node
     const filters = topicFiltersOf(rule.sources, node.currentSettings.bridges)
     const messages = distinctMessages(
       [...yield* givenMessages(node, examples), ...yield* recentMessages(node, filters)],
@@ -84,7 +76,12 @@ const tryOnMessages = Effect.fnUntraced(
       const all: Array<Tried> = []
       for (const { message, source } of messages) {
         const at = Math.round(scheduler.clock.toSystemTime(message.receivedAt))
-        const columns = new MessageColumns(message, { id: newMessageId(), node: nodeName(node), timestamp: at, births })
+        const columns = new MessageColumns(message, {
+          id: newMessageId(),
+          node: nodeName(node),
+          timestamp: at,
+          formats
+        })
         const isAbout = filters.some((filter) => matches(filter, message.topic))
         all.push({ source, message, at, outcome: isAbout ? yield* tryRule(rule, columns) : undefined })
         yield message.payloadLength / bytesPerStep
@@ -114,7 +111,7 @@ function* shown({ at, message, outcome, source }: Tried, template: Template | un
     results.push({ json: short(json), ...(filled === undefined ? {} : { filled: short(filled) }) })
     yield (json.length + (filled?.length ?? 0)) / bytesPerStep
   }
-  const payload = short(textOf(message.payload))
+  const payload = short(textOf(outcome?.decoded ?? message.payload))
   const problem = problemOf(outcome)
   const { topic } = message
   return {
@@ -176,98 +173,12 @@ export const proposeDraftTable = Effect.fnUntraced(
     const rule = readSql(node, draft.sql)
     if ("key" in rule) return yield* new Invalid({ message: `sql: ${rule.message}` })
     const { tried } = yield* tryOnMessages(node, rule, draft.messages)
-    const results = tried.flatMap(({ outcome }) => outcome?.results.slice(0, maxResults) ?? [])
+    const results = tried.flatMap(({ outcome }) => outcome?.results.slice(0, maxResults).map(outcome.withDecoded) ?? [])
     const dialect = yield* tableDialectOf(draft.type)
     const proposal = proposeTable({ ...draft, dialect, splitsPayload: draft.split_payload }, rule.statement, results)
     if (proposal === undefined) {
       return yield* new Invalid({ message: "sql: the columns are not known. Name them after DO, or give a message" })
     }
     return { create_table: proposal.createTable, template: proposal.template, columns: proposal.columns }
-  }
-)
-
-interface RecentMessage {
-  readonly source: TriedMessage["source"]
-  readonly message: Message
-}
-
-const maxFilters = 10
-/** The search of each tree ends after this many topics. */
-const maxTopics = 100_000
-/** An editor runs the rule after each key. */
-const largestPayload = 1024 * 1024
-const streamMillis = 1_000
-
-const newestFirst = (all: ReadonlyArray<RecentMessage>): ReadonlyArray<RecentMessage> =>
-  all.toSorted((one, other) => other.message.receivedAt - one.message.receivedAt)
-
-/** Asking makes the topic tree count for a while. So the next request gets the messages that came meanwhile. */
-function* latestMessages(
-  node: Parts<"trafficWatch">,
-  filters: ReadonlyArray<string>
-): Work<ReadonlyArray<RecentMessage>> {
-  let found: ReadonlyArray<RecentMessage> = []
-  let left = maxTopics
-  for (const { last, topic } of node.trafficWatch.look().topics.values()) {
-    if (left-- === 0) break
-    yield filters.length
-    // The tree keeps only the start of a long payload.
-    if (last === undefined || last.start.length < last.bytes) continue
-    if (last.at <= (found[maxTriedMessages - 1]?.message.receivedAt ?? 0)) continue
-    if (!filters.some((filter) => matches(filter, topic))) continue
-    const { at: now, publisher, retain } = last
-    const payload = Buffer.from(last.start, "latin1")
-    const qos = last.qos === 1 || last.qos === 2 ? last.qos : 0
-    const message = Message.make({ topic, payload, qos, retain, publisher, properties: null, now })
-    found = newestFirst([...found, { source: "latest", message }]).slice(0, maxTriedMessages)
-    yield maxTriedMessages
-  }
-  return found
-}
-
-function* retainedMessages({ retainer }: Parts<"retainer">, filter: string): Work<ReadonlyArray<RecentMessage>> {
-  const stepsAtOnce = 100
-  const cursor = retainer.cursor(filter)
-  const found: Array<RecentMessage> = []
-  for (let steps = 0; steps < maxTopics && !cursor.done && found.length < maxTriedMessages; steps += stepsAtOnce) {
-    const message = cursor.next(stepsAtOnce)
-    if (message !== undefined) found.push({ source: "retained", message })
-    yield stepsAtOnce
-  }
-  return found
-}
-
-/** Reads the streams of all nodes. A stream whose last messages are hard to find gives none. */
-const streamMessages = Effect.fnUntraced(function* (node: Parts<"streams">, filter: string) {
-  const { streams } = node
-  const stream = streams.candidatesFor(filter)[0]?.name
-  if (stream === undefined) return []
-  const position = streams.positionAt(stream, { _tag: "Last", count: maxTriedMessages })
-  const options = { subject: { stream, filter }, position, until: streams.parts.now(), principal: yield* Author }
-  const messages = yield* openCursor(node, options).pipe(
-    Effect.flatMap((cursor) => cursor.next(maxTriedMessages)),
-    Effect.map((page) => page.messages),
-    Effect.scoped,
-    Effect.timeoutOrElse({ duration: streamMillis, orElse: () => Effect.succeed([]) })
-  )
-  return messages.toReversed().map((one): RecentMessage => ({
-    source: "stream",
-    message: one.toMessage(false)
-  }))
-})
-
-/**
- * Finds recent messages of some topic filters on this node: in streams, in the topic tree, and among the retained ones.
- * The search has a limit, however many topics the node has. The same message may come from several sources.
- */
-const recentMessages = Effect.fnUntraced(
-  function* (node: Parts<"retainer" | "scheduler" | "streams" | "trafficWatch">, topicFilters: ReadonlyArray<string>) {
-    const filters = topicFilters.slice(0, maxFilters)
-    const found = [
-      ...yield* Effect.forEach(filters, (filter) => streamMessages(node, filter), { concurrency: "unbounded" }),
-      ...yield* Effect.forEach(filters, (filter) => runInSlices(node, () => retainedMessages(node, filter))),
-      yield* runInSlices(node, () => latestMessages(node, filters))
-    ]
-    return newestFirst(found.flat().filter(({ message }) => message.payloadLength <= largestPayload))
   }
 )

@@ -3,15 +3,18 @@ import type { Work } from "../../base/otp/inSlices.ts"
 import { excerptOf } from "./RuleNotices.ts"
 import { messageRuleDefaults } from "./settings/messageRules.ts"
 import { RuleLimit } from "./sql/Budget.ts"
-import type { ParsedRule } from "./sql/parseRule.ts"
+import { type ParsedRule, withDecoded } from "./sql/parseRule.ts"
 import type { Columns } from "./sql/Scope.ts"
-import type { ValueMap } from "./sql/Value.ts"
+import type { Value, ValueMap } from "./sql/Value.ts"
 import { filledText, type Template } from "./template.ts"
 
 export interface TriedRule {
   readonly results: ReadonlyArray<ValueMap>
   /** Fills a template with one of the results. */
   readonly fill: (template: Template, result: ValueMap) => string
+  /** The value of a binary payload, and the result as a template sees it. */
+  readonly decoded: Value | undefined
+  readonly withDecoded: (result: ValueMap) => ValueMap
   /** The limit at which the broker would drop the message. Then there are no results. */
   readonly limit: string | undefined
   /** Says which parts of the message could not be read. A template can add to them. */
@@ -27,17 +30,23 @@ export function* tryRule(rule: ParsedRule, columns: Columns): Work<TriedRule> {
     return [
       ...notSparkplug === undefined ? [] : [`this is not Sparkplug B: ${notSparkplug}`],
       ...badMetric === undefined ? [] : [`a metric cannot be decoded: ${badMetric}`],
-      ...unreadable === undefined
-        ? []
-        : [`this is not JSON, so its parts are null: ${unreadable.error.message}\n${excerptOf(unreadable)}`]
+      ...unreadable === undefined ? [] : [
+        `this is not ${unreadable.format}, so its parts are null: ${unreadable.error.message}\n${excerptOf(unreadable)}`
+      ]
     ]
+  }
+  const tried = {
+    fill,
+    warnings,
+    decoded: scope.decoded && "value" in scope.decoded ? scope.decoded.value : undefined,
+    withDecoded: (result: ValueMap) => withDecoded(result, Object.keys(result), scope)
   }
   try {
     const begun = rule.begin(scope, messageRuleDefaults.maxElements)
-    return { results: "next" in begun ? yield* begun : begun, fill, limit: undefined, warnings }
+    return { ...tried, results: "next" in begun ? yield* begun : begun, limit: undefined }
   } catch (error) {
     // The runtime throws RangeError for a text or a list that is too long for it.
     if (!(error instanceof RuleLimit || error instanceof RangeError)) throw error
-    return { results: [], fill, limit: error.message, warnings }
+    return { ...tried, results: [], limit: error.message }
   }
 }

@@ -63,8 +63,8 @@ const settingFields = {
   maximum: Schema.optional(Schema.Finite),
   /** A value that is allowed although it is outside the range. */
   also: Schema.optional(Schema.String),
-  /** The broker opens this file, connects or listens there, or runs it. A "pem" file can be an upload. */
-  use: Schema.optional(Schema.Literals(["pem", "input", "output", "dial", "listen", "command"])),
+  /** The broker opens this file, connects or listens there, or runs it. A "pem" or "schema" file can be an upload. */
+  use: Schema.optional(Schema.Literals(["pem", "schema", "input", "output", "dial", "listen", "command"])),
   /** One text for each paragraph. */
   explanation: Lines,
   /** As in the file. For a required setting it is only an example. */

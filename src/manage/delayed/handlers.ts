@@ -6,6 +6,7 @@ import { clientKeyOf } from "../../config/sessionIds.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { matchesName } from "../../mqtt/topicRelations.ts"
 import { asRefused, Invalid, refuse } from "../errors.ts"
+import { decodedField } from "../messages/decodedField.ts"
 import { shownPayload } from "../messages/messageFields.ts"
 import { deletionOf } from "../preview/asOf.ts"
 import { ownScope, type Scope, scopeOf } from "../Scope.ts"
@@ -43,7 +44,12 @@ export const handlers: Handlers<
       const found = yield* find(id)
       const content = yield* Effect.mapError(delayed.read(found), asRefused)
       const { message } = yield* orNotFound(content, `the store does not have the delayed message ${id}`)
-      return { ...rowOf(node, yield* ownScope, found), ...shownPayload(message.payload) }
+      const decoded = decodedField(
+        node.services.publish.hooks,
+        message,
+        node.scheduler.clock.toSystemTime(message.receivedAt)
+      )
+      return { ...rowOf(node, yield* ownScope, found), ...shownPayload(message.payload), ...decoded }
     }),
     cancel: Effect.fnUntraced(function* ({ params: { id } }) {
       const found = yield* find(id)

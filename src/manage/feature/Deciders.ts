@@ -24,6 +24,7 @@ interface Decisions {
   readonly messages: Hooks["messages"]
   readonly sender: Hooks["sender"]
   readonly preparer: Hooks["preparer"]
+  readonly payloads: Hooks["payloads"]
   /** Is a message kept from this subscriber, because it would go round? */
   readonly withholds: Router["withholds"]
   /** Does a message need its mark before it goes to other nodes? */
@@ -59,6 +60,7 @@ export class Deciders {
       messages: (decider) => hooks.messages = decider,
       sender: (decider) => hooks.sender = decider,
       preparer: (decider) => hooks.preparer = decider,
+      payloads: (decider) => hooks.payloads = decider,
       withholds: (decider) => router.withholds = decider,
       needsMark: (decider) => router.marks.concernsOthers = decider,
       deadLetters: (decider) => deadLetters.keeper = decider,

@@ -1,4 +1,4 @@
-// The endpoints for uploaded certificates, keys and revocation lists. All nodes of a cluster have the same ones.
+// The endpoints for uploaded certificates, keys, revocation lists and schemas. All nodes of a cluster have the same ones.
 // No response contains a private key.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
@@ -9,7 +9,7 @@ import { Invalid, NotFound, Refused } from "../errors.ts"
 export const ListedFile = Schema.Struct({
   /** The value for a stored setting such as listeners.tls.certificate. */
   name: Schema.String,
-  contains: Schema.Array(Schema.Literals(["certificate", "private_key", "public_key", "revocation_list"])),
+  contains: Schema.Array(Schema.Literals(["certificate", "private_key", "public_key", "revocation_list", "schema"])),
   bytes: Schema.Int,
   /** The first certificate of the file. */
   certificate: Schema.optional(Schema.Struct({
@@ -53,7 +53,7 @@ const name = { params: { name: Schema.String } }
 export const FilesApi = group("files", {
   prefix: "/api/v1/files",
   summary: "Files",
-  description: "Certificates, keys and revocation lists for the stored settings."
+  description: "Certificates, keys, revocation lists and schemas for the stored settings."
 }, [
   HttpApiEndpoint.get("list", "/", { success: FilesList }).pipe(declared({
     summary: "List the uploaded files",
@@ -61,14 +61,14 @@ export const FilesApi = group("files", {
     combining: alone
   })),
   HttpApiEndpoint.post("add", "/", { payload: NewFile, success: ListedFile, error: [Invalid, Refused] }).pipe(declared({
-    summary: "Upload a certificate, a key or a revocation list",
+    summary: "Upload a certificate, a key, a revocation list or a schema",
     description:
-      "Takes PEM, DER, PKCS #7 or PKCS #12 of at most 128 KiB, or CRLs of 7.75 MiB. A missing or wrong passphrase gets the code needs_passphrase. A CRL deletes its earlier editions that no setting uses. The response has the name for the settings. It ends with a digest of the content, so a renewed certificate gets a new name.",
+      "Takes PEM, DER, PKCS #7 or PKCS #12 of at most 128 KiB, or CRLs of 7.75 MiB. A name that ends with .proto or .json marks a schema of payloads. A missing or wrong passphrase gets the code needs_passphrase. A CRL deletes its earlier editions that no setting uses. The response has the name for the settings. It ends with a digest of the content, so a renewed certificate gets a new name.",
     combining: alone
   })),
   HttpApiEndpoint.get("show", "/:name", { ...name, success: FileContent, error: [NotFound, Refused] }).pipe(declared({
     summary: "Read an uploaded file",
-    description: "Returns the PEM text. Nobody can read a file that has a private key.",
+    description: "Returns its text. Nobody can read a file that has a private key.",
     combining: alone
   })),
   HttpApiEndpoint.delete("remove", "/:name", changeByName).pipe(declared({

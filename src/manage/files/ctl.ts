@@ -30,7 +30,7 @@ const list = Command.make("list", {}, () =>
 const add = Command.make("add", {
   file: namedArgument(
     "file",
-    "A file on this machine with certificates, a key or revocation lists, or - for standard input"
+    "A file on this machine with certificates, a key, revocation lists or a schema, or - for standard input"
   )
 }, ({ file }) =>
   Effect.gen(function* () {
@@ -49,9 +49,9 @@ const add = Command.make("add", {
     yield* askAndPrint((api) => api.files.add({ payload }), (added) => [added.name])
   })).pipe(
     Command.withDescription(
-      "Upload a file to all nodes, and print the name by which stored settings use it. It reads PEM, DER, PKCS #7 and PKCS #12. If the file has a passphrase, it asks for it, or reads it from standard input."
+      "Upload a file to all nodes, and print the name by which stored settings use it. It reads PEM, DER, PKCS #7, PKCS #12, and schemas in .proto and .json files. If the file has a passphrase, it asks for it, or reads it from standard input."
     ),
-    Command.withShortDescription("Upload a certificate, a key or a revocation list"),
+    Command.withShortDescription("Upload a certificate, a key, a revocation list or a schema"),
     Command.withExamples([
       { command: `emqttd ctl config set bridges.cloud.ca="$(emqttd ctl files add ca.pem)"` },
       { command: "emqttd ctl files add server.pfx < passphrase.txt" }
@@ -71,7 +71,7 @@ const remove = Command.make("delete", { name }, (params) =>
   })).pipe(Command.withDescription("Delete an uploaded file that no setting uses"))
 
 export const filesCommand = Command.make("files").pipe(
-  Command.withDescription("Manage the certificates and keys of the stored settings"),
+  Command.withDescription("Manage the certificates, keys and schemas of the stored settings"),
   Command.withSubcommands([list, add, show, remove]),
   inHelp("Set-up", 5)
 )

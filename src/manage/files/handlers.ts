@@ -3,7 +3,7 @@ import { Effect, Result } from "effect"
 import { createHash, createPrivateKey, createPublicKey, type KeyObject, X509Certificate } from "node:crypto"
 import { rotationsIn } from "../../access/certificates/rotations.ts"
 import { supersededBy } from "../../access/uploads/supersededLists.ts"
-import { blocksOf, type Upload, uploadOfPem } from "../../access/uploads/Upload.ts"
+import { blocksOf, type Upload, uploadOfPem, uploadOfSchema } from "../../access/uploads/Upload.ts"
 import { isLarge } from "../../access/uploads/Uploads.ts"
 import { decodeKey } from "../../base/platform/decodePem.ts"
 import { describeCertificate } from "../../base/platform/outbound/dialTls.ts"
@@ -11,12 +11,28 @@ import { hasPrivateKey } from "../../base/platform/pem.ts"
 import { ascending } from "../../base/std/collections.ts"
 import { InputError } from "../../base/std/InputError.ts"
 import { acmeAccount, renewedCertificate, servedCertificate } from "../../broker/listener/renewedCertificates.ts"
+import { isSchemaName } from "../../config/guard/filesFolder.ts"
 import { textsOf } from "../../config/guard/tablesOf.ts"
 import { settingAt } from "../../config/stored/keys.ts"
+import { requireVersion } from "../cluster/requireVersion.ts"
 import { Invalid, refuse, Refused } from "../errors.ts"
 import { commitChange, type Handlers, logChange, orNotFound, requireWritable } from "../server/Handlers.ts"
 import { type NodeParts, type Parts, runInSlices } from "../server/NodeParts.ts"
 import type { FilesApi, ListedFile } from "./api.ts"
+
+const orInvalid = (upload: Result.Result<Upload, string>) =>
+  Effect.mapError(Effect.fromResult(upload), (message) => new Invalid({ message: `content: ${message}` }))
+
+const readPem = Effect.fnUntraced(function* (name: string, bytes: Buffer, passphrase: string | undefined) {
+  const pem = decodeKey(bytes, passphrase)
+  if (Result.isFailure(pem)) {
+    const message = `content: the file is ${pem.failure.message}`
+    return yield* pem.failure.isLocked ? new Refused({ message, code: "needs_passphrase" }) : new Invalid({ message })
+  }
+  // Each step takes some tens of milliseconds for the largest CRL, so clients are served between them.
+  yield* Effect.yieldNow
+  return yield* orInvalid(uploadOfPem(name, pem.success))
+})
 
 export const handlers: Handlers<typeof FilesApi, NodeParts> = (node) => {
   const { uploads } = node.builtIn
@@ -34,19 +50,11 @@ export const handlers: Handlers<typeof FilesApi, NodeParts> = (node) => {
       }),
     add: Effect.fnUntraced(function* ({ payload: { content, encoding, name, passphrase } }) {
       yield* requireWritable(node)
-      const pem = decodeKey(Buffer.from(content, encoding === "base64" ? "base64" : "utf8"), passphrase)
-      if (Result.isFailure(pem)) {
-        const message = `content: the file is ${pem.failure.message}`
-        return yield* pem.failure.isLocked
-          ? new Refused({ message, code: "needs_passphrase" })
-          : new Invalid({ message })
-      }
-      // Each step takes some tens of milliseconds for the largest CRL, so clients are served between them.
-      yield* Effect.yieldNow
-      const upload = yield* Effect.mapError(
-        Effect.fromResult(uploadOfPem(name, pem.success)),
-        (message) => new Invalid({ message: `content: ${message}` })
-      )
+      const bytes = Buffer.from(content, encoding === "base64" ? "base64" : "utf8")
+      if (isSchemaName(name)) yield* requireVersion(node, "an uploaded schema")
+      const upload = yield* isSchemaName(name)
+        ? orInvalid(uploadOfSchema(name, bytes))
+        : readPem(name, bytes, passphrase)
       yield* Effect.yieldNow
       const usersOf = usersIn(node)
       for (const old of supersededBy(upload, uploads.all().filter(({ name }) => usersOf(name).length === 0))) {
@@ -92,7 +100,7 @@ const usersIn = ({ builtIn, currentSettings, nodeSettings }: Parts<"builtIn" | "
   }
   for (const { from, name } of rotationsIn(all)) inForce.push({ key: `the rotation of the CA ${from.id}`, name })
   const stored = [...nodeSettings.revisions.latest.values].filter(([key]) =>
-    ["pem", "dial"].includes(settingAt(nodeSettings.revisions.catalog, key)?.codec.use?.kind ?? "")
+    ["pem", "schema", "dial"].includes(settingAt(nodeSettings.revisions.catalog, key)?.codec.use?.kind ?? "")
   )
   return (file: string): ReadonlyArray<string> => [
     ...new Set([
@@ -125,6 +133,7 @@ const certificateIn = (block: string): ListedFile["certificate"] => {
 
 const listedFile = (upload: Upload, users: ReadonlyArray<string>): ListedFile => {
   const { name, text } = upload
+  if (isSchemaName(name)) return { name, contains: ["schema"], bytes: text.length, used_by: users }
   // The dashboard asks for the list again and again.
   if (isLarge(upload)) return { name, contains: ["revocation_list"], bytes: text.length, used_by: users }
   const blocks = blocksOf(text)

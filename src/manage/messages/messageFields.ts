@@ -23,7 +23,7 @@ export const propertyFields = (properties: PublishProperties): typeof MessagePro
   payload_format_indicator: properties.payloadFormatIndicator
 })
 
-export type ShownPayload = Pick<RetainedMessage, "payload" | "payload_encoding" | "truncated">
+export type ShownPayload = Pick<RetainedMessage, "decoded" | "payload" | "payload_encoding" | "truncated">
 
 const shownBytes = 1024 * 1024
 

@@ -294,7 +294,8 @@ const explanations: Readonly<Record<number, string>> = {
     "the broker cannot store the message, because the store fails or a limit is reached; its log says more",
   [ReasonCode.TopicNameInvalid]:
     "the topic is not of the form $delayed/SECONDS/TOPIC, or it cannot be rewritten; the log says more",
-  [ReasonCode.PayloadFormatInvalid]: "payload_format_indicator is 1, but the payload is not valid UTF-8",
+  [ReasonCode.PayloadFormatInvalid]:
+    "the payload does not have the format that is declared for its topic, or it is not UTF-8 although payload_format_indicator is 1",
   [ReasonCode.UnspecifiedError]: "the broker has failed to publish the message; its log says why"
 }
 

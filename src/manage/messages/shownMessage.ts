@@ -4,10 +4,16 @@ import type { Message } from "../../mqtt/Message.ts"
 import type { PublishProperties } from "../../mqtt/Packet.ts"
 import type { Scope } from "../Scope.ts"
 import type { Parts } from "../server/NodeParts.ts"
+import { decodedField } from "./decodedField.ts"
 import { payloadFields, propertyFields, shownPayload } from "./messageFields.ts"
 
 /** With `isWhole`, a long payload is not cut. */
-export const shownMessage = ({ scheduler }: Parts<"scheduler">, scope: Scope, message: Message, isWhole = false) => {
+export const shownMessage = (
+  { publish, scheduler }: Parts<"publish" | "scheduler">,
+  scope: Scope,
+  message: Message,
+  isWhole = false
+) => {
   const { expiresAt, payload, payloadLength, properties, publisher, receivedAt, topic } = message
   const { toSystemTime } = scheduler.clock
   return {
@@ -17,6 +23,7 @@ export const shownMessage = ({ scheduler }: Parts<"scheduler">, scope: Scope, me
     expires_at: expiresAt === 0 ? null : toSystemTime(expiresAt),
     payload_bytes: payloadLength,
     ...isWhole ? { ...payloadFields(payload), truncated: false } : shownPayload(payload),
+    ...decodedField(publish.hooks, message, toSystemTime(receivedAt)),
     ...properties !== null && { properties: propertyFields(withShownTopic(scope, properties)) }
   }
 }

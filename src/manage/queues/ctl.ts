@@ -33,10 +33,14 @@ const requireOneQueue = (clientId: string | undefined, group: string | undefined
 const shownCharacters = 60
 
 export const payloadText = (
-  { payload, payload_encoding }: Pick<QueuedMessage, "payload" | "payload_encoding">
-): string =>
-  (payload_encoding === "base64" ? "base64:" : "") + plain(payload.slice(0, shownCharacters)) +
-  (payload.length > shownCharacters ? "…" : "")
+  { decoded, payload, payload_encoding }: Pick<QueuedMessage, "decoded" | "payload" | "payload_encoding">,
+  most = shownCharacters
+): string => {
+  const [prefix, text] = decoded?.json === undefined
+    ? [payload_encoding === "base64" ? "base64:" : "", payload]
+    : [`${decoded.format}:`, decoded.json]
+  return prefix + plain(text.slice(0, most)) + (text.length > most ? "…" : "")
+}
 
 const pageLines = ({ messages, next, total }: QueuePage): ReadonlyArray<string> => [
   ...aligned([

@@ -149,7 +149,7 @@ const show = Effect.fnUntraced(
       for (const [index, one] of found.entries()) {
         if (!isMatch(one) || isHidden(one.message.topic)) continue
         if (messages.length >= limit || bytes >= pageBytes) return index
-        messages.push(rowOf(node, queue.scope, subQueue, one))
+        messages.push(rowOf(node.services, queue.scope, subQueue, one))
         bytes += one.message.end - one.message.start
       }
       return undefined
@@ -240,7 +240,12 @@ const remove = Effect.fnUntraced(
   }
 )
 
-const rowOf = (node: Parts<"scheduler">, scope: Scope, subQueue: Outgoing, one: WaitingMessage): QueuedMessage => ({
+const rowOf = (
+  node: Parts<"publish" | "scheduler">,
+  scope: Scope,
+  subQueue: Outgoing,
+  one: WaitingMessage
+): QueuedMessage => ({
   id: idOf(subQueue, one),
   qos: one.qos,
   in_flight: one.isInFlight,

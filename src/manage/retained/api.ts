@@ -41,7 +41,18 @@ export const RetainedQuery = Schema.Struct({
 
 export const RetainedFilter = Schema.Struct(filters)
 
+/** The value of a binary payload on a topic with a format. It has either `json` or `error`. */
+export const DecodedPayload = Schema.Struct({
+  /** As in "CBOR". */
+  format: Schema.String,
+  /** A text, because many readers of JSON would round its numbers. */
+  json: Schema.optional(Schema.String),
+  error: Schema.optional(Schema.String)
+})
+export type DecodedPayload = typeof DecodedPayload.Type
+
 export const shownPayloadFields = {
+  decoded: Schema.optional(DecodedPayload),
   /** The first MiB of the payload. It is text if it is valid UTF-8. */
   payload: Schema.String,
   payload_encoding: Schema.Literals(["text", "base64"]),

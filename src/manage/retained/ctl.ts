@@ -52,9 +52,12 @@ const list = Command.make("list", {
     ])
   )
 
-export const payloadLines = ({ payload, truncated }: ShownPayload): ReadonlyArray<string> => [
+export const payloadLines = ({ decoded, payload, truncated }: ShownPayload): ReadonlyArray<string> => [
   payload.split("\n").map(plain).join("\n"),
-  ...(truncated ? ["… The rest is not shown. Use emqttd sub to get the whole message."] : [])
+  ...(truncated ? ["… The rest is not shown. Use emqttd sub to get the whole message."] : []),
+  ...decoded === undefined
+    ? []
+    : ["", plain(`${decoded.json ? "as" : "not"} ${decoded.format}: ${decoded.json ?? decoded.error}`)]
 ]
 
 const messageLines = (message: RetainedMessage): ReadonlyArray<string> => [

@@ -13,6 +13,7 @@ import { Message } from "../../mqtt/Message.ts"
 import { isSystemTopic, validateTopicFilter } from "../../mqtt/Topic.ts"
 import { awaitBatch } from "../../store/whenCommitted.ts"
 import { Invalid, refuse, Refused } from "../errors.ts"
+import { decodedField } from "../messages/decodedField.ts"
 import { shownPayload } from "../messages/messageFields.ts"
 import { deletionOf } from "../preview/asOf.ts"
 import { requireUnreserved, reservedTopics } from "../reservedTopics.ts"
@@ -106,13 +107,15 @@ export const firstRetainedTopic = (
   )
 
 export const showRetained = (
-  node: Parts<"retainer" | "rules" | "scheduler">,
+  node: Parts<"publish" | "retainer" | "rules" | "scheduler">,
   topic: string,
   scope = wholeBroker
 ): RetainedMessage | undefined => {
   if (reservedTopics(node, scope, "subscribe")(topic)) return undefined
   const message = node.retainer.get(topic)
-  return message && { ...rowOf(node, scope, message), ...shownPayload(message.payload) }
+  if (message === undefined) return undefined
+  const row = rowOf(node, scope, message)
+  return { ...row, ...shownPayload(message.payload), ...decodedField(node.publish.hooks, message, row.received_at) }
 }
 
 /** Returns false if the topic has no retained message. */

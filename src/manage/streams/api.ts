@@ -9,6 +9,7 @@ import { Invalid, NotFound, Refused } from "../errors.ts"
 import { MessageProperties } from "../messages/api.ts"
 import { aboutDeletion, deletionQuery, preview } from "../preview/schemas.ts"
 import { jointPreview } from "../preview/Preview.ts"
+import { DecodedPayload } from "../retained/api.ts"
 
 const content = {
   messages: Schema.Int,
@@ -46,6 +47,7 @@ export const KeptMessage = Schema.Struct({
   /** The whole payload. It is text if it is valid UTF-8. */
   payload: Schema.String,
   payload_encoding: Schema.Literals(["text", "base64"]),
+  decoded: Schema.optional(DecodedPayload),
   qos: Schema.Int,
   retain: Schema.Boolean,
   /** The client id. It is empty for a message of the broker. */

@@ -15,6 +15,7 @@ import {
 } from "../../base/terminal/flags.ts"
 import { aligned, bytesText, plain, spanText, timeText } from "../../base/terminal/render.ts"
 import { lossText } from "../../broker/stream/reading/LogSource.ts"
+import { payloadText } from "../queues/ctl.ts"
 import type { Missing } from "../combining.ts"
 import { ask, askAndPrint, inHelp, print } from "../ctl/subcommand.ts"
 import { previewAndChange, previewFlags } from "../preview/ctl.ts"
@@ -82,10 +83,8 @@ const warnOfGaps = ({ lost, missing }: Pick<MessagesPage, "lost" | "missing">) =
     ...missingLines(missing)
   ], (line) => Console.error(line))
 
-const messageLine = ({ payload, payload_encoding, time, topic }: KeptMessage): string =>
-  `${new Date(time).toISOString()}  ${plain(topic)}  ${
-    payload_encoding === "text" ? plain(payload) : `base64:${payload}`
-  }`
+const messageLine = (message: KeptMessage): string =>
+  `${new Date(message.time).toISOString()}  ${plain(message.topic)}  ${payloadText(message, Infinity)}`
 
 const pageLines = ({ messages, next }: MessagesPage): ReadonlyArray<string> => [
   ...(messages.length === 0 ? ["no messages"] : messages.map(messageLine)),

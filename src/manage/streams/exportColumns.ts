@@ -49,7 +49,7 @@ function* writeRows(
       let size = payload.length
       if (size > maxPayloadBytes) onGap(`a payload of ${topic} is above 1 MiB, so its fields were not read`)
       else {
-        const text = textOf(readers[at]?.valueOf(payload, (bytes) => size += bytes))
+        const text = textOf(readers[at]?.valueOf(next, (bytes) => size += bytes))
         if (text !== undefined) values[at] = table.cell(text)
       }
       yield costOfReading(size)

@@ -14,7 +14,7 @@ import { type Parts, runInSlices } from "../server/NodeParts.ts"
 import type { ExportQuery, KeptMessage } from "./api.ts"
 import { openColumns } from "./exportColumns.ts"
 import { controlCharacter, textCell } from "./fieldTable.ts"
-import { openRange } from "./openRange.ts"
+import { openRange, ownMountpoint } from "./openRange.ts"
 import { writeMessages } from "./writeMessages.ts"
 
 const messagesAtOnce = 1_000
@@ -35,9 +35,13 @@ const openMessages = Effect.fnUntraced(
     query: ExportQuery
   ) {
     const { format = "jsonl" } = query
-    const { head: names, line } = exportFormats[format]
+    const formats = { formats: node.services.publish.hooks, mountpoint: yield* ownMountpoint }
+    const { head: names, line } = format === "csv" && formats.formats.payloads !== null
+      ? decodedCsv
+      : exportFormats[format]
     const head = query.bom === "true" ? `\ufeff${names}` : names
-    const write = (messages: ReadonlyArray<StreamMessage>) => runInSlices(node, () => writeMessages(messages, line))
+    const write = (messages: ReadonlyArray<StreamMessage>) =>
+      runInSlices(node, () => writeMessages(messages, formats, line))
     return { cursor: yield* openRange(node, name, query), format, head, write }
   }
 )
@@ -101,9 +105,11 @@ const payloadCells = ({ payload, payload_encoding }: KeptMessage): ReadonlyArray
     ? [textCell(Buffer.from(payload).toString("base64")), "base64"]
     : [textCell(payload), payload_encoding]
 
+const jsonCell = (json: string | undefined): string =>
+  json === undefined ? "" : textCell(json.replaceAll(";", "\\u003b"))
+
 const csvLine = (message: KeptMessage): string => {
   const { properties, publisher, qos, retain, time, topic } = message
-  const propertiesCell = properties === undefined ? "" : textCell(JSON.stringify(properties).replaceAll(";", "\\u003b"))
   const cells = [
     new Date(time).toISOString(),
     textCell(topic),
@@ -112,7 +118,7 @@ const csvLine = (message: KeptMessage): string => {
     retain,
     textCell(publisher)
   ]
-  return `${cells.join(",")},${propertiesCell}\r\n`
+  return `${cells.join(",")},${jsonCell(JSON.stringify(properties))}\r\n`
 }
 
 /**
@@ -126,4 +132,10 @@ const exportFormats: Readonly<Record<NonNullable<ExportQuery["format"]>, ExportF
     head: "time,topic,payload,payload_encoding,qos,retain,publisher,properties\r\n",
     line: csvLine
   }
+}
+
+/** A broker with declared formats writes the values of binary payloads into a last column. */
+const decodedCsv: Omit<ExportFormat, "contentType"> = {
+  head: `${exportFormats.csv.head.trimEnd()},decoded\r\n`,
+  line: (message) => `${csvLine(message).slice(0, -2)},${jsonCell(message.decoded?.json)}\r\n`
 }

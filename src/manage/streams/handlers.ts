@@ -91,9 +91,10 @@ const readPage = Effect.fnUntraced(
       lost: losses,
       missing
     }
+    const formats = { formats: node.services.publish.hooks, mountpoint: yield* ownMountpoint }
     const parts = yield* runInSlices(
       node,
-      () => writeMessages(messages, (message, index) => (index === 0 ? "" : ",") + JSON.stringify(message))
+      () => writeMessages(messages, formats, (message, index) => (index === 0 ? "" : ",") + JSON.stringify(message))
     )
     const start = Buffer.from(`${JSON.stringify(head).slice(0, -1)},"messages":[`)
     return jsonResponse(Buffer.concat([start, ...parts, Buffer.from("]}")]))

@@ -21,9 +21,9 @@ const maxStatesOfInterval = 8
 /** So many messages show whether a device repeats its state, and at which pace. */
 const earlierMessages = 20
 
-function* valueOf({ payload }: StreamMessage, reader: ValueReader): Work<unknown> {
-  let size = payload.length
-  const value = size > maxPayloadBytes ? undefined : reader.valueOf(payload, (bytes) => size += bytes)
+function* valueOf(message: StreamMessage, reader: ValueReader): Work<unknown> {
+  let size = message.payload.length
+  const value = size > maxPayloadBytes ? undefined : reader.valueOf(message, (bytes) => size += bytes)
   yield costOfReading(size)
   return value
 }

@@ -1,10 +1,11 @@
-// Reads one field in the messages of a topic, for charts and exports: a part of JSON, a metric of Sparkplug B, or the
-// whole payload.
+// Reads one field in the messages of a topic, for charts and exports: a part of JSON or of a declared format, a metric of
+// Sparkplug B, or the whole payload.
 import { Effect } from "effect"
 import { isUtf8 } from "node:buffer"
 import { Decimal, type Json } from "../../base/platform/json/Json.ts"
 import { lazyOf } from "../../base/platform/json/LazyJson.ts"
 import { JsonError, readJson, readLazily } from "../../base/platform/json/readJson.ts"
+import { decodeAs, formatOf, isDeletion, type PayloadFormat } from "../../broker/publish/decodePayload.ts"
 import { unpackSparkplug } from "../../broker/publish/unpackSparkplug.ts"
 import { Position } from "../../broker/stream/reading/Position.ts"
 import type { StreamCursor } from "../../broker/stream/reading/StreamCursor.ts"
@@ -36,13 +37,14 @@ export const valueReaders = Effect.fnUntraced(
     until: number
   ) {
     const { alias, datatype, field = "", topic } = query
+    const mountpoint = yield* ownMountpoint
     const filter = sparkplugTopic(topic)?.birthTopic
     if (filter === undefined) {
-      return () => Effect.succeed<ValueReader>({ valueOf: fieldValue(field), validBefore: Infinity })
+      const valueOf = fieldValue(field, formatOf(node.services.publish.hooks, mountpoint + topic))
+      return () => Effect.succeed<ValueReader>({ valueOf, validBefore: Infinity })
     }
     if (field === "") return yield* new Invalid({ message: "field: a topic of Sparkplug B needs the name of a metric" })
     const { name: principal, tenant } = yield* CurrentPrincipal
-    const mountpoint = yield* ownMountpoint
     const keepers = node.services.streams.covering(mountpoint + filter, tenant).map((one) => shownStream(one.name))
     const located = yield* locate(node, keepers.includes(name) ? name : keepers[0] ?? name, filter)
     const births = yield* openCursor(node, { ...located, position: new Position(0), until, principal })
@@ -57,7 +59,7 @@ export const valueReaders = Effect.fnUntraced(
 
 export interface ValueReader {
   /** Returns undefined if the payload has no such value. `onUnpacked` gets the real size of a compressed one. */
-  readonly valueOf: (payload: Buffer, onUnpacked?: (bytes: number) => void) => unknown
+  readonly valueOf: (message: StreamMessage, onUnpacked?: (bytes: number) => void) => unknown
   /** Messages from this time on need another reader. */
   readonly validBefore: number
 }
@@ -74,14 +76,22 @@ const partOf = (value: Json | undefined, key: string): Json | undefined => {
 }
 
 /** Returns a function that reads the field of a payload. An empty `field` stands for the whole payload. */
-const fieldValue = (field: string): ValueReader["valueOf"] => {
+const fieldValue = (field: string, format: PayloadFormat | undefined): ValueReader["valueOf"] => {
   const keys = field === "" ? [] : keysOf(field)
-  return (payload) => {
+  const fieldOf = (json: Json) => {
+    const value = keys.reduce(partOf, json)
+    return value instanceof Decimal ? value.text : value
+  }
+  return (message) => {
+    if (format !== undefined) {
+      const decoded = isDeletion(message) ? undefined : decodeAs(format, message)
+      return decoded !== undefined && "value" in decoded ? fieldOf(decoded.value) : undefined
+    }
+    const { payload } = message
     const text = payload.toString()
     const json = text.length > shortText ? readLazily(text) : readJson(text)
     if (json instanceof JsonError) return keys.length > 0 ? undefined : isUtf8(payload) ? text : payload
-    const value = keys.reduce(partOf, json)
-    return value instanceof Decimal ? value.text : value
+    return fieldOf(json)
   }
 }
 
@@ -89,7 +99,7 @@ const fieldValue = (field: string): ValueReader["valueOf"] => {
 const maxValues = 50_000
 const birthsAtOnce = 100
 
-const metricValue = (field: string, names: MetricNames): ValueReader["valueOf"] => (payload, onUnpacked) => {
+const metricValue = (field: string, names: MetricNames): ValueReader["valueOf"] => ({ payload }, onUnpacked) => {
   const decoded = decodeSparkplug(unpackSparkplug(payload, onUnpacked), names, new ValueCount(maxValues))
   return decoded instanceof ProtobufError ? undefined : valueAt(valuesByName(decoded.metrics), field)
 }

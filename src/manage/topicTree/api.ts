@@ -8,6 +8,7 @@ import { type All, holder, merged, missing } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
 import { NotFound } from "../errors.ts"
 import { tenantOfRow } from "../pages.ts"
+import { DecodedPayload } from "../retained/api.ts"
 
 export const maxBranches = 200
 
@@ -21,7 +22,7 @@ export const Branch = Schema.Struct({
   messages_per_second: Schema.Finite,
   last_at: Schema.NullOr(Schema.Finite),
   retained: Schema.Boolean,
-  /** The start of the last payload, as text or hex. Null without one, or if the principal may not read payloads. */
+  /** The start of the last payload, as text, hex or its decoded value. Null without one, or if the principal may not read payloads. */
   preview: Schema.NullOr(Schema.String)
 })
 
@@ -58,6 +59,8 @@ export const TopicValue = Schema.Struct({
   /** At most the first 4 KiB, in base64. `payload_bytes` is the size of the whole payload. */
   payload: Schema.String,
   payload_bytes: Schema.Int,
+  /** Only on a topic with a declared binary format, if the node has the whole payload. */
+  decoded: Schema.optional(DecodedPayload),
   /** Present if the value was read from this stream. */
   stream: Schema.optional(Schema.String)
 })

@@ -4,13 +4,16 @@ import { Effect } from "effect"
 import { HttpServerResponse } from "effect/http"
 import { Buffer } from "node:buffer"
 import type { Work } from "../../base/otp/inSlices.ts"
+import { truncated } from "../../base/std/text.ts"
 import type { RetainedNode } from "../../broker/retain/RetainedTree.ts"
 import { type KeptTopic, type KeptValue, shortValueBytes } from "../../broker/stream/KeptTopics.ts"
 import { clockStepMillis } from "../../broker/stream/log/StreamLog.ts"
 import { upkeepFailed } from "../../metrics/generalAlerts.ts"
 import type { Message } from "../../mqtt/Message.ts"
+import { sparkplugTopic } from "../../mqtt/sparkplug/sparkplugTopic.ts"
 import { hasWildcard, splitLevels, validateTopicFilter } from "../../mqtt/Topic.ts"
 import { NotFound } from "../errors.ts"
+import { decodedField } from "../messages/decodedField.ts"
 import { reservedTopics } from "../reservedTopics.ts"
 import { ownScope, type Scope, tenantField } from "../Scope.ts"
 import { type Handlers, maySeePayloads, orNotFound } from "../server/Handlers.ts"
@@ -28,6 +31,8 @@ interface TopicEntry {
   readonly retained: RetainedNode | undefined
   readonly kept: KeptTopic | undefined
 }
+
+type ShownSample = Pick<Sample, "bytes" | "start"> & { readonly retain?: boolean }
 
 /** The cost of one row of the response (otp/inSlices.ts). */
 const costOfRow = 15
@@ -102,8 +107,22 @@ export const handlers: Handlers<
     if (message === undefined) return undefined
     const { payload, publisher, qos, retain } = message
     const start = payload.toString("latin1", 0, sampleBytes)
-    return { number, at, publisher, qos, retain, start, bytes: payload.length, stream: stream.name }
+    return { number, at, publisher, qos, retain, start, bytes: payload.length, stream: stream.name, payload }
   })
+
+  /** The page decodes Sparkplug B itself, because it follows the births. */
+  const isDecoded = (topic: string): boolean =>
+    hooks.payloads?.formatOf(topic) !== undefined && sparkplugTopic(topic) === undefined
+
+  const decodedOf = (
+    topic: string,
+    { bytes, retain = false, start }: ShownSample,
+    whole?: () => Uint8Array | undefined
+  ) => {
+    if (!isDecoded(topic)) return {}
+    const payload = start.length === bytes ? Buffer.from(start, "latin1") : whole?.()
+    return payload === undefined ? {} : decodedField(hooks, { topic, payload, retain }, Infinity)
+  }
 
   const childOf = ({ counted, kept, mountpoint, retained, topic }: TopicEntry, level: string): TopicEntry => ({
     mountpoint,
@@ -195,7 +214,8 @@ export const handlers: Handlers<
   function* rowsOf(entries: ReadonlyArray<TopicEntry>, showsPayload: Matcher): Work<ReadonlyArray<Branch>> {
     const rows: Array<Branch> = []
     for (const entry of entries) {
-      const seen = lastAt(entry, shortValueBytes)
+      const topic = entry.mountpoint + (entry.topic ?? "")
+      const seen = lastAt(entry, isDecoded(topic) ? sampleBytes : shortValueBytes)
       const last = keptAfter(entry, seen) ?? seen
       const at = Math.max(entry.counted?.lastAt ?? 0, entry.kept?.lastAt ?? 0, last?.at ?? 0)
       const count = childCountOf(entry)
@@ -208,9 +228,11 @@ export const handlers: Handlers<
         messages_per_second: watch.rateOf(entry.counted),
         last_at: at === 0 ? null : timeOf(at),
         retained: retainedAt(entry) !== undefined,
-        preview: last !== undefined && showsPayload(entry) ? previewOf(last) : null
+        preview: last !== undefined && showsPayload(entry)
+          ? previewOf(last, decodedOf(topic, last).decoded?.json)
+          : null
       })
-      yield costOfRow + (compares ? 2 * count : 0)
+      yield costOfRow + (compares ? 2 * count : 0) + (last?.start.length ?? 0) / 30
     }
     return rows
   }
@@ -262,7 +284,7 @@ export const handlers: Handlers<
       const isLive = counted?.samples?.latest !== undefined
       const kept = isLive ? undefined : keptAfter(entry, last)
       const latest = (kept && (yield* keptSample(scope.topic(topic), kept))) ?? last
-      const samples: ReadonlyArray<Sample & { readonly stream?: string }> =
+      const samples: ReadonlyArray<Sample & { readonly stream?: string; readonly payload?: Uint8Array }> =
         (isLive ? counted?.samples?.all : latest && [latest]) ?? []
       const birth = hooks.births?.of(scope.topic(topic))
       return {
@@ -276,6 +298,7 @@ export const handlers: Handlers<
           retain: sample.retain,
           payload: btoa(sample.start),
           payload_bytes: sample.bytes,
+          ...decodedOf(scope.topic(topic), sample, () => sample.payload ?? payloadOf(scope, topic, idOf(sample))),
           ...(sample.stream !== undefined && { stream: sample.stream })
         }))
       }
@@ -325,7 +348,8 @@ const keptAfter = ({ kept }: TopicEntry, seen: Sample | undefined): KeptValue | 
   return last.at >= seen.at + (isAlike ? clockStepMillis : 0) ? last : undefined
 }
 
-const previewOf = ({ bytes, start }: Pick<Sample, "bytes" | "start">): string => {
+const previewOf = ({ bytes, start }: ShownSample, json: string | undefined): string => {
+  if (json !== undefined) return truncated(json, shortValueBytes)
   const first = Buffer.from(start.slice(0, shortValueBytes), "latin1")
   // The cut may have split the last character.
   const text = bytes > first.length ? `${first.toString().replace(/\ufffd$/, "")}…` : first.toString()

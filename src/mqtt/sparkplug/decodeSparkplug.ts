@@ -217,7 +217,7 @@ const typedInteger = (unsigned: Integer, type: string): Integer => {
 }
 
 /** Returns a short number that is the same float of 32 bits: 73.1 instead of 73.0999984741211. */
-const shortFloat = (value: Float): Float => {
+export const shortFloat = (value: Float): Float => {
   if (typeof value !== "number" || Number.isInteger(value) && Math.abs(value) < 2 ** 24) return value
   for (let digits = 6; digits < 9; digits++) {
     const short = Number(value.toPrecision(digits))

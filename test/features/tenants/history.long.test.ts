@@ -30,6 +30,27 @@ const start = async (...names: ReadonlyArray<string>) => {
 }
 
 describe("the history of tenants", () => {
+  it("and their other views show the values of a format that the operator has declared", async () => {
+    const payloads = [{
+      name: "p",
+      topics: ["tenants/+/x"],
+      format: "cbor",
+      proto: [],
+      message: "",
+      schema: "",
+      invalid: "deliver"
+    }]
+    cluster = new BrokerCluster((settings) => withNodes(1, withHistory({ ...settings, payloads })))
+    const [a] = await cluster.start("a")
+    await addCustomer(a, "acme")
+    await (await device(a, "acme", "d")).publish("x", Buffer.of(0x81, 7), { qos: 1, retain: true })
+    const ask = (path: string) => ok(a, `GET ${path}`, undefined, "acme")
+    assert.strictEqual((await ask("/streams/history/messages")).messages[0].decoded.json, "[7]")
+    assert.strictEqual((await ask("/streams/history/chart?topic=x&field=0")).points[0].max, 7)
+    assert.strictEqual((await ask("/topics/values?topic=x")).values[0].decoded.json, "[7]")
+    assert.strictEqual((await ask("/topics/tree")).branches[0].preview, "[7]")
+  })
+
   it("and their queues show no Response Topic of another tenant", async () => {
     const [a] = await start("a")
     const sleeper = await device(a, "acme", "d")

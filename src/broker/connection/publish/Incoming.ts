@@ -24,7 +24,7 @@ import type { Journal } from "../../../store/Journal.ts"
 import { type AckWait, noWait } from "../../publish/AckWait.ts"
 import { refusedUntold } from "../../publish/alerts.ts"
 import type { HookResult, Hooks } from "../../publish/MessageHooks.ts"
-import { later, type PublishResult, refusedWith, unstorable } from "../../publish/publish.ts"
+import { later, payloadInvalid, type PublishResult, refusedWith, unstorable } from "../../publish/publish.ts"
 import { AckMode, originOf } from "../../publish/Source.ts"
 import { noSlack, type Slack } from "../../router/RemoteRoutes.ts"
 import { isPlaceholder } from "../../session/AwaitingPubrel.ts"
@@ -609,6 +609,8 @@ export class Incoming implements PublishHandler, RateOwner {
       ? `an access rule denied them (${result.denied.by})`
       : result.reasonCode === ReasonCode.TopicNameInvalid && !this.isOfBridge
       ? "their topic could not be rewritten or delayed"
+      : result === payloadInvalid && !this.isOfBridge
+      ? "their payload did not have its declared format"
       : undefined
     if (reason !== undefined) {
       this.services.log.alerts.reportOfClient(refusedUntold, this.owner.sessionId, reason)

@@ -8,7 +8,7 @@ const stepOf = (key: string): string =>
   /^\d+$/.test(key) ? `[${Number(key) + 1}]` : /^[a-z_]\w*$/i.test(key) ? `.${key}` : `."${key.replaceAll(`"`, `""`)}"`
 
 export const AlertMeWhen = ({ last, path, topic }: ChartedValue) => {
-  if (path === undefined || !isOpen("watches") || !mayUse("PATCH", "config")) return null
+  if (!isOpen("watches") || !mayUse("PATCH", "config")) return null
   const test = typeof last === "string" ? `= '${last.replaceAll("'", "''")}'` : `> ${last ?? 0}`
   const parameters = { view: "watches", watch: "values", form: "new", topics: topic }
   const when = `payload${path.map(stepOf).join("")} ${test}`

@@ -3,8 +3,8 @@ import type { ComponentChildren } from "preact"
 import { useEffect, useState } from "preact/hooks"
 import { nameFor } from "../../../dashboard/format/names.ts"
 import { counted } from "../../../dashboard/format/numbers.ts"
-import { type OpenDraft, useDraft } from "../../../dashboard/forms/basis.tsx"
-import { type Draft, valueOf } from "../../../dashboard/forms/draft.ts"
+import { listIn, type OpenDraft, useDraft } from "../../../dashboard/forms/basis.tsx"
+import type { Draft } from "../../../dashboard/forms/draft.ts"
 import { Editor } from "../../../dashboard/forms/Editor.tsx"
 import { FieldRow, Fields, MoreFields, NameField } from "../../../dashboard/forms/Fields.tsx"
 import { type FormProps, ListOrForm } from "../../../dashboard/forms/ListOrForm.tsx"
@@ -36,12 +36,6 @@ interface Line {
 /** Proxies refuse much longer addresses. */
 const longestQuery = 6_000
 const maxCountedFilters = 10
-
-const listIn = (watch: OpenDraft, key: string): ReadonlyArray<string> => {
-  const declaration = watch.table.settings.find((one) => one.key === key)
-  const value = declaration && valueOf(declaration, watch.text(key))
-  return Array.isArray(value) ? value.map(String) : []
-}
 
 const countMatches = async (watch: OpenDraft): Promise<ReadonlyArray<Line>> => {
   const topics = listIn(watch, "topics")

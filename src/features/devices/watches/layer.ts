@@ -30,6 +30,7 @@ export const layer = Layer.effectContext(Effect.gen(function* () {
     "log",
     "losses",
     "monitor",
+    "publish",
     "retainer",
     "scheduler",
     "sessions",

@@ -2,6 +2,7 @@
 import { Result } from "effect"
 import { pathHeader, topicHeader } from "../../../mqtt/kafkaPath.ts"
 import {
+  decodedName,
   type Envelope,
   exactText,
   fieldsJson,
@@ -141,6 +142,8 @@ const keepingContext: Keep = (fields, message) => {
   return { fields, context }
 }
 
+const decodedPayload = decodedName("payload")
+
 /** Keeps only the fields of the message itself, and those in `named`. */
 const keepingMessage = (named: ReadonlyArray<string>): Keep => (all) => {
   if (!isPublished(all)) return { fields: all }
@@ -148,6 +151,7 @@ const keepingMessage = (named: ReadonlyArray<string>): Keep => (all) => {
   const fields: Record<string, Value> = { clientid, topic, payload, timestamp }
   if (partsForHeaders(properties) !== undefined) fields["pub_props"] = properties
   for (const name of named) if (Object.hasOwn(all, name)) fields[name] = all[name] ?? null
+  if (all[decodedPayload] !== undefined) fields[decodedPayload] = all[decodedPayload]
   return { fields }
 }
 

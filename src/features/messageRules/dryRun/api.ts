@@ -4,6 +4,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { type All, alone, merged } from "../../../manage/combining.ts"
 import { declared, group } from "../../../manage/endpoint.ts"
+import { distinctMessages } from "../../../manage/messages/distinctMessages.ts"
 import { dryRunWait } from "../../../manage/timeLimits.ts"
 import { aboutTrials, draft, error } from "../../../manage/trials/api.ts"
 import { typesWithTables } from "../settings/sinks.ts"
@@ -78,22 +79,6 @@ export const ProposedTable = Schema.Struct({
   columns: Schema.Array(Schema.Struct({ name: Schema.String, type: Schema.String, guessed: Schema.Boolean }))
 })
 export type ProposedTable = typeof ProposedTable.Type
-
-export const maxTriedMessages = 10
-
-/** Keeps the first of the messages with the same topic and payload, and at most `maxTriedMessages`. */
-export const distinctMessages = <A>(
-  messages: ReadonlyArray<A>,
-  contentOf: (message: A) => readonly [topic: string, payload: string]
-): ReadonlyArray<A> => {
-  const byContent = new Map<string, A>()
-  for (const message of messages) {
-    if (byContent.size === maxTriedMessages) break
-    const content = contentOf(message).join("\0")
-    if (!byContent.has(content)) byContent.set(content, message)
-  }
-  return [...byContent.values()]
-}
 
 /** The topic tree of a node has only the messages that were published there. */
 const combinedDryRun = (all: All<RuleDryRun>): RuleDryRun => {

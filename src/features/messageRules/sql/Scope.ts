@@ -2,10 +2,11 @@
 // work that is left.
 import { JsonError } from "../../../base/platform/json/readJson.ts"
 import { sumOf } from "../../../base/std/collections.ts"
+import { type Decoded, decodePayload, type FormatSources } from "../../../broker/publish/decodePayload.ts"
 import { isValidUtf8 } from "../../../mqtt/scanUtf8.ts"
 import type { MetricNames } from "../../../mqtt/sparkplug/MetricNames.ts"
 import { Budget, jsonSteps } from "./Budget.ts"
-import { isSequence, readValue, sizeOf, type Value, type ValueMap } from "./Value.ts"
+import { bytesOf, isSequence, partOf, readValue, sizeOf, type Value, type ValueMap } from "./Value.ts"
 
 /** The fields of a message or an event. All rules share one object for a message, so its payload is decoded once. */
 export interface Columns {
@@ -21,20 +22,29 @@ export interface Columns {
   readonly crossed?: ReadonlyArray<string> | undefined
   /** The names from the last birth, if the topic is one of Sparkplug B. */
   metricNames?(): MetricNames | undefined
+  /** The value of the payload, if its topic has a binary format. */
+  decode?(): Decoded | undefined
 }
 
-export const columnsOf = (fields: ValueMap): Columns => ({
+export const columnsOf = (fields: ValueMap, formats?: FormatSources): Columns => ({
   get: (name) => Object.hasOwn(fields, name) ? fields[name] : undefined,
-  names: Object.keys(fields)
+  names: Object.keys(fields),
+  decode: () => {
+    const { flags, payload, topic } = fields
+    if (formats === undefined || typeof topic !== "string" || !isSequence(payload)) return undefined
+    return decodePayload(formats, { topic, payload: bytesOf(payload), retain: partOf(flags, "retain") === true })
+  }
 })
 
 export const messageSize = (columns: Columns): number =>
   columns.size ?? sumOf(columns.names, (name) => sizeOf(columns.get(name)))
 
-/** A text or bytes that the rule has tried to read as JSON. */
+/** A text or bytes that the rule has tried to read as JSON, or in the declared `format` of its topic. */
 export interface Unreadable {
   readonly source: string | Uint8Array
-  readonly error: JsonError
+  /** Only an error in JSON has a position. `at` is -1 for the others. */
+  readonly error: Pick<JsonError, "at" | "message" | "reason">
+  readonly format: string
 }
 
 /** Even the smallest message may take this much work, for example to unpack its payload. */
@@ -76,9 +86,30 @@ export class Scope {
     return isSequence(value) ? this.read(value) ?? null : value
   }
 
+  /** Undefined unless the topic has a binary format. */
+  get decoded(): Decoded | undefined {
+    return this.memo.decoded(this.columns)
+  }
+
+  /** True for the payload of a topic with a binary format. */
+  isEncoded(value: Value | undefined): value is string | Uint8Array {
+    return isSequence(value) && value === this.columns.get("payload") && this.decoded !== undefined
+  }
+
+  /** For an operand, as in `payload > 8`: a binary payload stands for its value. */
+  operand(value: Value | undefined): Value | undefined {
+    return this.isEncoded(value) ? this.read(value) : value
+  }
+
   /** Undefined: the value is not JSON. An ordinary word within the payload does not count as unreadable. */
   read(source: string | Uint8Array): Value | undefined {
     const isPayload = source === this.columns.get("payload")
+    const decoded = isPayload ? this.decoded : undefined
+    if (decoded !== undefined) {
+      if ("value" in decoded) return decoded.value
+      const { error: reason, format } = decoded
+      return void (this.unreadable ??= { source, error: { at: -1, reason, message: reason }, format: format.label })
+    }
     const value = isPayload
       ? this.memo.payload(source)
       : typeof source === "string"
@@ -86,7 +117,7 @@ export class Scope {
       : undefined
     if (!(value instanceof JsonError)) return value
     if (isPayload || (typeof source === "string" && looksStructured(source))) {
-      this.unreadable ??= { source, error: value }
+      this.unreadable ??= { source, error: value, format: "JSON" }
     }
     return undefined
   }
@@ -119,6 +150,13 @@ export class JsonMemo {
   private ofPayload: Value | JsonError | undefined
   private ofTexts: Map<string, Value | JsonError> | undefined
   private longTexts = 0
+  /** Null: not asked yet. */
+  private ofFormat: Decoded | undefined | null = null
+
+  decoded(columns: Columns): Decoded | undefined {
+    if (this.ofFormat === null) this.ofFormat = columns.decode?.()
+    return this.ofFormat
+  }
 
   payload(payload: string | Uint8Array): Value | JsonError {
     if (this.ofPayload === undefined) {

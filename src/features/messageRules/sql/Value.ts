@@ -82,6 +82,9 @@ export const sizeOf = (value: Value | undefined): number =>
 /** Steps from one value into a part of it. A number counts from 1, or from the end if it is negative. */
 export type Step = string | number
 
+/** The field of a result in which templates find the parts of the binary payload in the field `name`. */
+export const decodedName = (name: Step): string => `${name} (decoded)`
+
 /** Does not read the elements of a lazy list. */
 export const lengthOf = (list: ReadonlyArray<Value>): number => (lazyOf(list) ?? list).length
 

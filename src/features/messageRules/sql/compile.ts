@@ -101,6 +101,14 @@ export class Compiler {
     return this.isInLoop && !isCheap && !this.varies(expression) ? this.once(expression) : this.made(expression)
   }
 
+  /** Like `expression`, for an operand of a comparison or a calculation. */
+  operand(expression: Expression): Evaluate {
+    const evaluate = this.expression(expression)
+    return expression.kind === "name" && (expression.name === "payload" || this.names.has(expression.name))
+      ? (scope) => scope.operand(evaluate(scope))
+      : evaluate
+  }
+
   private varies(expression: Expression): boolean {
     return allWithin(expression).some((one) =>
       one.kind === "name" ? this.names.get(one.name)?.varies : one.kind === "call" && one.called.isVolatile
@@ -154,7 +162,7 @@ export class Compiler {
         return (scope) => operand(scope) === false
       }
       case "negative": {
-        const operand = this.expression(expression.operand)
+        const operand = this.operand(expression.operand)
         return (scope) => {
           const value = operand(scope) ?? null
           scope.budget.spend(sizeOf(value))
@@ -170,12 +178,12 @@ export class Compiler {
         return this.comparison(expression)
       case "arithmetic": {
         const calculate = calculating(expression.sign)
-        const [left, right] = [this.expression(expression.left), this.expression(expression.right)]
+        const [left, right] = [this.operand(expression.left), this.operand(expression.right)]
         return (scope) => calculate(left(scope), right(scope), scope)
       }
       case "in": {
         const { isNegated } = expression
-        const operand = this.expression(expression.operand)
+        const operand = this.operand(expression.operand)
         const list = expression.list.map((one) => this.equalTo(one))
         return (scope) => {
           const value = operand(scope)
@@ -232,7 +240,7 @@ export class Compiler {
   }
 
   private comparison({ left, right, sign }: ExpressionOf<"comparison">): Evaluate {
-    const [first, second] = [this.expression(left), this.expression(right)]
+    const [first, second] = [this.operand(left), this.operand(right)]
     if ((sign === "=" || sign === "!=") && (constantOf(left) === null || constantOf(right) === null)) {
       return (scope) => (isNull(first(scope)) && isNull(second(scope))) === (sign === "=")
     }
@@ -254,7 +262,7 @@ export class Compiler {
   }
 
   private choice({ branches, otherwise, subject }: ExpressionOf<"case">): Evaluate {
-    const tested = subject === undefined ? undefined : this.expression(subject)
+    const tested = subject === undefined ? undefined : this.operand(subject)
     const all = branches.map(([when, then]) => {
       const condition = tested === undefined ? this.expression(when) : undefined
       const holds: ReturnType<Compiler["equalTo"]> = condition === undefined

@@ -7,7 +7,7 @@ import { Compiler } from "./compile.ts"
 import { findWarnings } from "./findWarnings.ts"
 import { isNumeric, numericOf } from "./numbers.ts"
 import { Parser } from "./Parser.ts"
-import type { Scope } from "./Scope.ts"
+import type { Scope, Unreadable } from "./Scope.ts"
 import { constantOf, type Expression, operandsOf, pathOf, shownPath } from "./Syntax.ts"
 import { errorAt, type RuleError, RuleSyntaxError } from "./tokens.ts"
 import { compare, isList, isMap, jsonOf, type Value } from "./Value.ts"
@@ -15,6 +15,8 @@ import { compare, isList, isMap, jsonOf, type Value } from "./Value.ts"
 export interface Condition {
   /** A text says why the message does not decide the condition. */
   readonly test: (scope: Scope) => boolean | string
+  /** False for a report by exception that has none of the parts that the condition reads. */
+  readonly isAbout: (scope: Scope) => boolean
   /** Names the parts of the payload that the condition reads, as in "payload.temp is 9.5". */
   readonly valuesIn: (scope: Scope) => string
 }
@@ -34,20 +36,32 @@ export const parseCondition = (sql: string): Condition | RuleError => {
   if (mistake !== undefined) return errorAt(sql, mistake.at, mistake.message)
   const compiler = new Compiler()
   const test = testOf(where, compiler)
-  const inputs = [...new Map(inputsOf(where))].slice(0, maxValues)
-    .map(([name, one]) => [name, compiler.expression(one)] as const)
+  const inputs = [...new Map(inputsOf(where))].map(([name, one]) =>
+    [name, compiler.operand(one), pathOf(one)?.slice(1) ?? []] as const
+  )
   const valuesIn: Condition["valuesIn"] = (scope) =>
-    orLimit(() => inputs.map(([name, evaluate]) => `${name} is ${shown(evaluate(scope))}`).join(", "))
+    orLimit(() =>
+      inputs.slice(0, maxValues).map(([name, evaluate]) => `${name} is ${shown(evaluate(scope))}`).join(", ")
+    )
   return {
     valuesIn,
+    isAbout: (scope) => {
+      const mayOmit = scope.decoded !== undefined && "value" in scope.decoded ? scope.decoded.mayOmit : undefined
+      if (mayOmit === undefined || inputs.length === 0) return true
+      return orLimit(() => inputs.every(([, evaluate, path]) => evaluate(scope) === undefined && mayOmit(path))) !==
+        true
+    },
     test: (scope) =>
       orLimit(() => {
         const result = test(scope)
-        if (result !== true && scope.unreadable !== undefined) return "the payload is not JSON"
+        if (result !== true && scope.unreadable !== undefined) return unreadableText(scope.unreadable)
         return result ?? (valuesIn(scope) || "the condition is neither true nor false")
       })
   }
 }
+
+const unreadableText = ({ error, format }: Unreadable): string =>
+  `the payload is not ${format}${error.at < 0 ? `: ${error.reason}` : ""}`
 
 const orLimit = <A>(run: () => A): A | string => {
   const result = catching(RuleLimit, run)
@@ -90,7 +104,7 @@ const testOf = (expression: Expression, compiler: Compiler): Test => {
       return one === undefined ? undefined : !one
     }
   }
-  const [evaluate, isReadable] = [compiler.expression(expression), readabilityOf(expression, compiler)]
+  const [evaluate, isReadable] = [compiler.operand(expression), readabilityOf(expression, compiler)]
   return (scope) => {
     const value = isReadable(scope) ? evaluate(scope) : undefined
     return typeof value === "boolean" ? value : undefined
@@ -102,7 +116,7 @@ const readabilityOf = (expression: Expression, compiler: Compiler): (scope: Scop
   const operands = operandsOf(expression)
   const isComparison = expression.kind === "comparison" || expression.kind === "in"
   if (!isComparison || operands.some((one) => constantOf(one) === null)) return () => true
-  const [left, ...others] = operands.map((one) => compiler.expression(one))
+  const [left, ...others] = operands.map((one) => compiler.operand(one))
   const needsOrder = expression.kind === "comparison" && /[<>]/.test(expression.sign)
   return (scope) => {
     const value = left?.(scope) ?? null

@@ -10,7 +10,7 @@ import { Parser } from "./Parser.ts"
 import { type Columns, type JsonMemo, messageSize, Scope } from "./Scope.ts"
 import { allWithin, type Each, expressionsOf, type Statement } from "./Syntax.ts"
 import { errorAt, type RuleError, RuleSyntaxError } from "./tokens.ts"
-import { isList, isMap, lengthOf, newMap, partOf, type Step, type ValueMap } from "./Value.ts"
+import { decodedName, isList, isMap, lengthOf, newMap, partOf, type Step, type ValueMap } from "./Value.ts"
 
 export type { RuleError } from "./tokens.ts"
 
@@ -70,8 +70,14 @@ const ruleOf = (statement: Statement, sql: string): ParsedRule => {
     scopeFor,
     forTemplates: (result, paths, scope) => {
       const complete = each?.selections.length === 0 ? withNames(result, paths, each.name, scope) : result
-      for (const path of paths) if (path.length > 1) scope.opened(partOf(complete, String(path[0])))
-      return complete
+      let names: Array<string> | undefined
+      for (const path of paths) {
+        if (path.length <= 1) continue
+        const value = partOf(complete, String(path[0]))
+        if (scope.isEncoded(value)) (names ??= []).push(String(path[0]))
+        else scope.opened(value)
+      }
+      return names === undefined ? complete : withDecoded(complete, names, scope)
     },
     begin,
     run: (message, maxElements = messageRuleDefaults.maxElements) => {
@@ -94,6 +100,15 @@ const withNames = (
     if (value !== undefined) (more ??= newMap(element))[name] = value
   }
   return more ?? element
+}
+
+/** A sink fills its template later, when the declaration may have changed. So the result keeps the decoded payload. */
+export const withDecoded = (result: ValueMap, names: ReadonlyArray<string>, scope: Scope): ValueMap => {
+  const more = newMap(result)
+  for (const name of names) {
+    if (scope.isEncoded(result[name])) more[decodedName(name)] = scope.operand(result[name]) ?? null
+  }
+  return more
 }
 
 const none: ReadonlyArray<ValueMap> = []

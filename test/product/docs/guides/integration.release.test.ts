@@ -4,12 +4,13 @@ import * as fs from "node:fs"
 import * as path from "node:path"
 import { onTestFinished } from "vitest"
 import { certificates } from "../../../support/certificates.ts"
+import { eventually } from "../../../support/eventually.ts"
 import { freePort } from "../../../support/freePort.ts"
 import { missingPostgres, postgresBinaries, PostgresServer } from "../../../support/PostgresServer.ts"
+import { startSmtp } from "../../../support/SmtpServer.ts"
 import { canRunGuides, Guide } from "./Guide.ts"
 
-it.skipIf(missingPostgres !== undefined)("PostgreSQL gets rows through an outage", canRunGuides, async () => {
-  const guide = new Guide("docs/guides/postgresql.md")
+const startPostgres = async (guide: Guide) => {
   const port = await freePort()
   const access = ["local all all trust", "host all all 127.0.0.1/32 scram-sha-256"]
   const made = certificates()
@@ -18,6 +19,34 @@ it.skipIf(missingPostgres !== undefined)("PostgreSQL gets rows through an outage
   onTestFinished(() => server.stop())
   await guide.forward(5432, port)
   await guide.shell(`export PATH=${postgresBinaries}:$PATH PGHOST=${server.directory} PGPORT=${port} PGUSER=emqttd`)
+  return server
+}
+
+it.skipIf(missingPostgres !== undefined)(
+  "Protobuf and CBOR reach PostgreSQL, a chart and a mail",
+  canRunGuides,
+  async () => {
+    const guide = new Guide("docs/guides/payloads.md")
+    await startPostgres(guide)
+    const smtp = await startSmtp({ tls: "starttls", password: "PASSWORD" })
+    await guide.forward(587, smtp.port)
+    // The certificate of the mail server is for localhost.
+    await guide.shell(`
+    export NODE_EXTRA_CA_CERTS=${certificates().file("ca.crt")}
+    emqttd() { command emqttd "\${@//mail.example.com/localhost}"; }`)
+    await guide.run()
+    assert.strictEqual(
+      await guide.shell("psql plant -Atc 'SELECT room, temp FROM temps ORDER BY at'"),
+      "fish|9.5\ndairy|4.5\n"
+    )
+    await eventually("a mail names the room", () => smtp.mails.some(({ text }) => text.includes("rooms/fish/pb")))
+    assert.isFalse(smtp.mails.some(({ text }) => text.includes("rooms/dairy")))
+  }
+)
+
+it.skipIf(missingPostgres !== undefined)("PostgreSQL gets rows through an outage", canRunGuides, async () => {
+  const guide = new Guide("docs/guides/postgresql.md")
+  const server = await startPostgres(guide)
   await guide.run()
 
   server.pause()

@@ -88,6 +88,7 @@ export class ValueWatches {
     const [{ node: { scheduler: { now } }, topics }, key] = [this, watch.prefix + message.topic]
     const row = topics.all.get(key)
     if (message.retain && message.payloadLength === 0) return row && topics.forget(key)
+    if (!watch.when.isAbout(message) && watch.until?.isAbout(message) !== true) return
     const former = breachOf(row)
     const isDue = former !== undefined && now - former.since >= watch.settings.forMillis
     const holds = lasts(watch, message, isDue)

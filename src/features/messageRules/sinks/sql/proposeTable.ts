@@ -6,7 +6,7 @@ import type { ColumnKind, TableDialect } from "../../settings/sinkType.ts"
 import { fieldsOf, type Kind } from "../../sql/fields.ts"
 import { isNumeric } from "../../sql/numbers.ts"
 import type { Statement } from "../../sql/Syntax.ts"
-import { isList, isMap, parseJson, type Step, type Value, type ValueMap } from "../../sql/Value.ts"
+import { decodedName, isList, isMap, parseJson, type Step, type Value, type ValueMap } from "../../sql/Value.ts"
 import { valueAt } from "../../template.ts"
 
 /** The path of a value in the results. `field` is the field of the message that it repeats, if it is one. */
@@ -45,7 +45,7 @@ const deepestSplit = 3
 
 /** Returns the JSON fields of the payloads at `path`, sorted by name, so that the order of messages does not matter. */
 const jsonFieldsOf = (path: ReadonlyArray<Step>, results: ReadonlyArray<ValueMap>): ReadonlyArray<Source> => {
-  const payloads = [...new Set(results.map((result) => valueAt(result, path)))]
+  const payloads = [...new Set(results.map((result) => result[decodedName(path.join("."))] ?? valueAt(result, path)))]
     .map((one) => typeof one !== "string" ? one : one.length > longestSplit ? null : parseJson(one) ?? null)
   let left = maxColumns
   const below = (at: ReadonlyArray<Step>, maps: ReadonlyArray<ValueMap>): ReadonlyArray<Source> =>

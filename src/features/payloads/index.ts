@@ -1,0 +1,4 @@
+// Lets commands decode payloads without a running node.
+export { readAnnouncement } from "./announcement.ts"
+export { loadAll } from "./loadDeclaration.ts"
+export { TopicFormats } from "./TopicFormats.ts"
