@@ -43,6 +43,7 @@ describe("each setting that can be stored and takes a free text", () => {
       " publish_topic publish_filter publish_payload publish_qos publish_retain",
     channels: "token chat_id from to username password server_name helo_name body headers topic kinds",
     watches: "devices tags topics except online_payload offline_payload online_when offline_when when until time_field",
+    payloads: "topics message",
     home_assistant: "discovery_prefix id",
     alerts: "dashboard_url broker_name time_zone",
     streams: "filters",

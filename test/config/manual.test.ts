@@ -29,13 +29,14 @@ const manual = read("etc/all-settings.toml")
 const isSetting = /^#([a-z][a-z0-9_]* = )/
 /** There is no bridge by default, so the headers of their tables are comments too. */
 const isTableHeader =
-  /^#(\[{1,2}(?:bridges\.cloud|quotas\.|shared\.|rewrite\.|auto_subscribe\.|streams\.|message_rules\.|sinks\.|kafka_sources\.|channels\.|watches\.|jwt_issuers\.|plugin_settings\.))/
+  /^#(\[{1,2}(?:bridges\.cloud|quotas\.|shared\.|rewrite\.|auto_subscribe\.|streams\.|message_rules\.|sinks\.|kafka_sources\.|channels\.|watches\.|payloads\.|jwt_issuers\.|plugin_settings\.))/
 const uncommented = manual.split("\n").map((line) => line.replace(isSetting, "$1").replace(isTableHeader, "$1"))
   .join("\n").replace(/^addresses = \[\]/m, 'addresses = ["mqtt://broker.invalid"]').replace(
     /^(filter|name|to) = ""/gm,
     '$1 = "a"'
   ).replace(/(?<=\[channels\.phone\].*?\nurl = )""/s, '"https://hook.invalid"')
   .replace(/(?<=\[watches\.meters\].*?\n)devices = \[\](.*?offline_for = )"never"/s, 'devices = ["a"]$1"1m"')
+  .replace(/(?<=\[payloads\.rooms\].*?\ntopics = )\[\]/s, '["a"]')
 
 /** The settings of the manual if all its lines are active. */
 const complete: Settings = {
@@ -55,6 +56,7 @@ const complete: Settings = {
   auto_subscribe: {
     topics: [{ filter: "a", qos: 0, noLocal: false, retainAsPublished: false, retainHandling: 0, users: [], zones: [] }]
   },
+  payloads: [{ name: "rooms", topics: ["a"], format: "json", proto: [], message: "", schema: "", invalid: "deliver" }],
   streams: [{ ...streamDefaults, name: "sensors" }],
   message_rules: [{ ...messageRuleDefaults, name: "temperatures", sql: "" }],
   sinks: [{ ...sinkDefaults, name: "database", type: "postgres" }],

@@ -93,6 +93,7 @@ it("only these endpoints are exempt", () => {
     "cluster.planLeave",
     "messages.publish",
     "node.previewReload",
+    "payloads.trial",
     "receipts.publish",
     "requests.send",
     "rules.previewReload",

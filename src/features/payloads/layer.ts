@@ -15,7 +15,7 @@ export const layer = Layer.effectContext(Effect.gen(function* () {
   const node = yield* parts("counters", "currentSettings", "log", "publish", "retainer", "scheduler")
   const setHooks = yield* decider("payloads")
   const checks = new PayloadChecks(node)
-  /** A declaration whose files have an error keeps its former version. */
+  /** A declaration whose files have an error stays as it was. */
   const load = Effect.fnUntraced(function* ({ payloads }: Settings) {
     const [loaded, errors] = yield* loadAll(payloads)
     const known = [...loaded, ...checks.all]

@@ -204,6 +204,7 @@ it("only tables that need no share evict without one", () => {
     "FailureGuard.ts": "a refused client has proved no tenant",
     "LoginLinks.ts": "only the operator makes links",
     "Overload.ts": "an address has no tenant",
+    "PayloadChecks.ts": "only the operator sees samples, and each publisher has one",
     "RuleTexts.ts": "the operator writes the texts"
   }
   const files = globSync("src/**/*.{ts,tsx}").filter((file) => readFileSync(file, "utf8").includes("evictOldest("))

@@ -11,7 +11,7 @@ import {
   type TopicPayload
 } from "../../../broker/publish/decodePayload.ts"
 import type { MetricNames } from "../../../mqtt/sparkplug/MetricNames.ts"
-import type { PayloadSettings } from "../settings/index.ts"
+import type { PayloadSettings } from "../settings/payloads.ts"
 
 export interface SchemaFile {
   readonly name: string
