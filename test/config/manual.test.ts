@@ -144,7 +144,7 @@ describe("etc/all-settings.toml", () => {
         .replace("bridges.cloud", "bridges.*").replace("channels.phone", "channels.*")
         .replace("watches.meters", "watches.*").replace("jwt_issuers.partner", "jwt_issuers.*")
         .replace("message_rules.temperatures", "message_rules.*").replace("sinks.database", "sinks.*")
-        .replace("kafka_sources.commands", "kafka_sources.*")
+        .replace("kafka_sources.commands", "kafka_sources.*").replace("payloads.rooms", "payloads.*")
         .replace("plugin_settings.humidity", "plugin_settings.*").replace("streams.sensors", "streams.*") ?? table
       if (!isSetting.test(line)) continue
       documented.push(`${table}.${/^#([a-z0-9_]+)/.exec(line)?.[1]}`)

@@ -2,7 +2,8 @@
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Effect } from "effect"
 import { readTextFile } from "../../config/readTextFile.ts"
-import { type DeclarationError, declare, type Declared, type Description } from "./formats/Declared.ts"
+import { declare, type Declared, type Description } from "./formats/Declared.ts"
+import type { DeclarationError } from "./formats/SchemaFile.ts"
 import { type PayloadSettings, tableError } from "./settings/payloads.ts"
 
 export interface Declaration extends Declared {

@@ -12,21 +12,11 @@ import {
 } from "../../../broker/publish/decodePayload.ts"
 import type { MetricNames } from "../../../mqtt/sparkplug/MetricNames.ts"
 import type { PayloadSettings } from "../settings/payloads.ts"
-
-export interface SchemaFile {
-  readonly name: string
-  readonly text: string
-}
+import type { DeclarationError, SchemaFile } from "./SchemaFile.ts"
 
 export interface Description extends Pick<PayloadSettings, "format" | "message"> {
   readonly proto: ReadonlyArray<SchemaFile>
   readonly schema?: SchemaFile | undefined
-}
-
-export interface DeclarationError {
-  /** The key within the table. */
-  readonly key: string
-  readonly message: string
 }
 
 export interface Declared {

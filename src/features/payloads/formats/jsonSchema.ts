@@ -10,7 +10,7 @@ import { JsonError, readRoundedJson } from "../../../base/platform/json/readJson
 import { isOrdinary, writeJson } from "../../../base/platform/json/writeJson.ts"
 import { ascending } from "../../../base/std/collections.ts"
 import { errorMessage } from "../../../base/std/errors.ts"
-import type { SchemaFile } from "./Declared.ts"
+import type { SchemaFile } from "./SchemaFile.ts"
 import { fieldName } from "./values.ts"
 
 /** Returns what is wrong with the value. */

@@ -9,7 +9,7 @@ import { someOf } from "../../../base/std/text.ts"
 import type { PayloadFormat } from "../../../broker/publish/decodePayload.ts"
 import { shortFloat } from "../../../mqtt/sparkplug/decodeSparkplug.ts"
 import { floatOf, type Integer, integerOf } from "../../../mqtt/sparkplug/readProtobuf.ts"
-import type { DeclarationError, SchemaFile } from "./Declared.ts"
+import type { DeclarationError, SchemaFile } from "./SchemaFile.ts"
 import { binaryFormat, bytesValue, setMember, timestampValue, type Walk } from "./values.ts"
 
 /** A message of protobufjs. Its prototype has the default values. */
