@@ -21,6 +21,12 @@ it("a worker with an empty disk stays out while its holder is down, also after i
   expect(stores.mustWait(name, 3, claim)).toBe(true)
   storeReplicas.reports.add("b")
   expect(stores.mustWait(name, 3, claim)).toBe(false)
+
+  // The finding ends when a process with this store has got in.
+  Object.assign(node.membership, { table: new Map([[name, { epoch: 3 }]]), present: [name] })
+  stores.tick(0)
+  storeReplicas.reports.clear()
+  expect(stores.mustWait(name, 4, claim)).toBe(false)
 })
 
 it.each([

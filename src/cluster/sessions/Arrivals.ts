@@ -288,8 +288,8 @@ export class Arrivals {
       })
     }
     const reply = (batch: number, through: number) => whenCommitted(journal, batch, () => post(() => grant(through)))
-    // The sender makes the dead letters of a replaced session. After another end, this node makes them from the pages.
-    if (this.hasEnded(name.clientId, name.token)) return grant(this.isReplaced(name) ? Number.MAX_SAFE_INTEGER : 0)
+    // This node makes the dead letters of an ended session from its pages. The sender deletes what it has passed on.
+    if (this.hasEnded(name.clientId, name.token)) return grant(0)
     const from = { node: name.peer, session }
     sessions.transfers.with(name.clientId, (found) => found === undefined ? reply(0, 0) : found.afterPages(from, reply))
   }

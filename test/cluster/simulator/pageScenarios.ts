@@ -94,9 +94,9 @@ const crashAtEachPage = (victim: "sender" | "receiver") => async (stage: Stage) 
   }
 }
 
-/** New messages wait in a donor on b when the client starts clean on c. */
-const startCleanAtEachPage = (isSenderDown: boolean) => async (stage: Stage) => {
-  const { a, b, c, world } = stage
+/** New messages wait in a donor on b when the client starts clean there or on c. */
+const startCleanAtEachPage = (isSenderDown: boolean, at: "b" | "c" = "c") => async (stage: Stage) => {
+  const { a, b, world } = stage
   const { assertRecoverable, client, fill, publish, publisher } = await begin(stage)
   slowDown(stage, 20)
   for (let page = 1; page < queueLength / 4; page++) {
@@ -109,7 +109,7 @@ const startCleanAtEachPage = (isSenderDown: boolean) => async (stage: Stage) => 
     // The clean start must not overtake them.
     await world.advance(20)
     client.terms = { ...client.terms, cleanStart: true }
-    await stage.visit(client, c, 2_000)
+    await stage.visit(client, stage[at], 2_000)
     client.terms = { ...client.terms, cleanStart: false }
     if (isSenderDown) a.start()
     await world.advance(5_000)
@@ -134,6 +134,19 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     await assertComplete()
   },
   "a clean start at each page of a long queue leaves dead letters": startCleanAtEachPage(false),
+  "a clean start on the receiver of a long queue leaves dead letters": startCleanAtEachPage(false, "b"),
+  "a clean start right after the first page leaves dead letters": async (stage) => {
+    const { assertRecoverable, client, fill } = await begin(stage)
+    await fill()
+    const heal = stage.network.cut([["a", "b"]])
+    client.connect("b")
+    await stage.world.advance(200)
+    client.terms = { ...client.terms, cleanStart: true }
+    await stage.visit(client, stage.b, 200)
+    heal()
+    await stage.world.advance(10_000)
+    assertRecoverable()
+  },
   "a clean start at each page leaves dead letters while the sender is down": startCleanAtEachPage(true),
   "a session that expires while its long queue moves leaves dead letters": async (stage) => {
     const { a, b, world } = stage

@@ -55,10 +55,9 @@ export class ReturningStores {
   }
 
   mustWait(name: string, epoch: number, claim: Claim): boolean {
-    const { needs: { adoptions, isUnderWay }, node: { links, membership, reconciler, routes, version } } = this
+    const { needs: { adoptions, isUnderWay }, node: { links, reconciler, routes, version } } = this
     // Another member has let this process in, or its former one still has a link.
-    const isIn = membership.table.get(name)?.epoch === epoch && membership.present.includes(name)
-    if (isIn || links.links.get(name)?.phase === "up" || version.heldBackBy.length > 0) return false
+    if (this.isIn(name, epoch) || links.links.get(name)?.phase === "up" || version.heldBackBy.length > 0) return false
     if (this.lacksReplica(name, claim)) {
       this.lacking.set(name, {
         store: claim.store,
@@ -99,6 +98,11 @@ export class ReturningStores {
     return name !== this.node.membership.self && this.node.storeReplicas?.reports.has(name) === false
   }
 
+  private isIn(name: string, epoch: number): boolean {
+    const { membership } = this.node
+    return membership.table.get(name)?.epoch === epoch && membership.present.includes(name)
+  }
+
   private lacksReplica(name: string, { chosen, history, isUnused, since }: Claim): boolean {
     const replica = replicaOf(this.node, name)
     if (replica === undefined || history === undefined || replica.epoch < chosen) return false
@@ -123,7 +127,9 @@ export class ReturningStores {
   }
 
   tick(now: number): void {
-    for (const [name, { lastAt }] of this.waits) if (now - lastAt > patienceMillis) this.waits.delete(name)
+    for (const [name, { epoch, lastAt }] of this.waits) {
+      if (now - lastAt > patienceMillis || this.isIn(name, epoch)) this.waits.delete(name)
+    }
     for (const name of this.lacking.keys()) if (!this.waits.has(name)) this.lacking.delete(name)
   }
 }
