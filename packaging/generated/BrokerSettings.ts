@@ -1607,7 +1607,7 @@ export interface BrokerSettings {
     readonly no_message_for?: string | 0 | undefined
     /** The severity of the watch's alerts. Each channel has a minimum severity, and "info" leaves health ok. */
     readonly severity?: "info" | "warning" | "error" | undefined
-    /** The number of topics that the watch knows, 1 to 100,000, about 200 bytes each. Further ones are not watched, and raise an alert. */
+    /** The number of topics that the watch knows, 1 to 100,000. Further ones are not watched, and raise an alert. */
     readonly max_topics?: number | undefined
   }> | undefined
   /** The broker can appear in Home Assistant as a device, with its health, alerts and watched devices (docs/reference/home-assistant.md). */

@@ -96,6 +96,11 @@ const benchmarks = new Map(Object.entries<Benchmark>({
     variables: "RUNS=5 SECS=3",
     command: ["scripts/bench/messageRules.ts"]
   },
+  payloads: {
+    does: "measure what a message rule costs on each format of payloads",
+    variables: "RUNS=5 MESSAGES=1000000",
+    command: ["scripts/bench/payloads.ts"]
+  },
   kafka: {
     does: "measure the Kafka sink beside Mosquitto with a bridge in Go, into docs/reference/benchmarks.md",
     variables: "RUNS=3 SECS=4 WARMUP=10 MOSQUITTO=/path",

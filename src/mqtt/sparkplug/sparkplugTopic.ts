@@ -19,7 +19,7 @@ export const namespaceAt = (topic: string): number => `/${topic}`.indexOf("/spBv
 
 /** Returns undefined for all other topics, also for STATE, whose payload is JSON or text. */
 export const sparkplugTopic = (topic: string): SparkplugTopic | undefined => {
-  const at = namespaceAt(topic)
+  const at = topic.includes("spBv1.0/") ? namespaceAt(topic) : -1
   const found = at < 0 ? null : ending.exec(topic.slice(at))
   if (found === null) return undefined
   const [group, level, kind, sender] = found.slice(1).filter((part) => part !== undefined)

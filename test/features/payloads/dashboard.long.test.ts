@@ -3,6 +3,7 @@ import { assert, it } from "@effect/vitest"
 import { FreshNode } from "../../dashboard/FreshNode.ts"
 import { openPage, patient } from "../../dashboard/openPage.ts"
 import { chromiumMissing, startBrowser } from "../../dashboard/startBrowser.ts"
+import { eventually } from "../../support/eventually.ts"
 import { TestClient } from "../../support/TestClient.ts"
 import { room, roomProto, roomSchema, send } from "./support.ts"
 
@@ -33,10 +34,15 @@ it("the form tries a declaration, and the pages then show values and invalid pay
   await ui.checkAccessibility("the form of a payload format", { isNarrow: true })
   await ui.fill(ui.page, { "Topic filters": "rooms/+", Name: "rooms" }, "Save")
   await ui.sees("protobuf with a schema", ui.region("Payload formats"))
+  await node.ask("watches", "add", "warm", "--topic", "rooms/+", "--when", "payload.temp > 50")
   const others = await Promise.all([1, 2, 3, 4, 5, 6].map((one) => connect(`room-${one}0`)))
   for (const one of others) await send(one, "rooms/9", room(99))
   await ui.sees("payload.temp must be <= 60", ui.region("Invalid payloads of rooms"))
   assert.match(await node.ask("payloads", "list"), /yes +0 +6 /)
+  await eventually(
+    "the watch has the value",
+    async () => (await node.ask("alerts", "list")).includes("payload.temp is 99")
+  )
   await ui.checkAccessibility("payload formats", { isNarrow: true })
   await ui.show("topics?open=rooms/4")
   await ui.sees("Protobuf · 16 B")

@@ -85,7 +85,7 @@ describe("MessagePack", () => {
   it.each([
     ["81 a1 61 a2 c328", "payload.a: a string is not UTF-8"],
     [`${"91".repeat(40)}01`, "it is nested deeper than 32 levels"],
-    [`dd 000186a1 ${"00".repeat(100_001)}`, "it has more than 100000 values"],
+    [`92${`dc ffff ${"00".repeat(65_535)}`.repeat(2)}`, "it has more than 100000 values"],
     ["c7 0c ff 00000000 7fffffffffffffff", "the timestamp is not within the years 0 to 9999"]
   ].map(([payload, result]) => [payload.slice(0, 30), result, payload]))(
     "reads %s as %s",
@@ -173,7 +173,7 @@ describe("a JSON Schema", () => {
     const tooLarge = "it is too large for the patterns or references of its schema"
     expect(await check({ pattern: "^(a+)+$" }, `"${"a".repeat(100)}!"`)).toMatch(/must match pattern/)
     expect(await check({ pattern: "a[ab]{200}c" }, `"${"a".repeat(500_000)}"`)).toBe(tooLarge)
-    expect(await check({ uniqueItems: true }, Array.from({ length: 80_000 }, (_, at) => [at]))).toBeUndefined()
+    expect(await check({ uniqueItems: true }, Array.from({ length: 70_000 }, (_, at) => [at]))).toBeUndefined()
     const twice = { allOf: [1, 2, 3].map(() => ({ items: { $ref: "#" } })) }
     expect(await check(twice, `${"[".repeat(31)}${"]".repeat(31)}`)).toBe(tooLarge)
   })

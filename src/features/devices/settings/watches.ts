@@ -50,7 +50,7 @@ const fields = {
   severity: setting("severity", "Severity", choice(["info", "warning", "error"]), "warning")`
     The severity of the watch's alerts. Each channel has a minimum severity, and "info" leaves health ok.`,
   maxTopics: setting("max_topics", "Maximum topics", integer(1, 100_000), 10_000)`
-    The number of topics that the watch knows, {range}, about 200 bytes each. Further ones are not watched, and raise an
+    The number of topics that the watch knows, {range}. Further ones are not watched, and raise an
     alert.`
 }
 

@@ -24,6 +24,7 @@ export interface CompiledSchema {
 /** A step takes at most some 40 ns. */
 const maxSteps = 2_000_000
 const stepsOfReference = 10
+const stepsOfItem = 10
 const deepestSchema = 100
 
 let stepsLeft = Infinity
@@ -53,7 +54,7 @@ const sortedKeys = (_key: string, value: unknown): unknown =>
 const areUnique = (isWanted: boolean, items: ReadonlyArray<unknown>): boolean => {
   const textOf = (item: unknown): string => {
     const text = JSON.stringify(item, sortedKeys)
-    spend(text.length)
+    spend(stepsOfItem + 2 * text.length)
     return text
   }
   return !isWanted || new Set(items.map(textOf)).size === items.length

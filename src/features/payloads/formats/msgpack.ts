@@ -2,6 +2,7 @@
 import { Decoder, decodeTimestampToTimeSpec, EXT_TIMESTAMP } from "@msgpack/msgpack"
 import { Buffer } from "node:buffer"
 import type { Json } from "../../../base/platform/json/Json.ts"
+import { maxValues } from "../../../mqtt/sparkplug/decodeSparkplug.ts"
 import { floatOf, integerOf } from "../../../mqtt/sparkplug/readProtobuf.ts"
 import { binaryFormat, bytesValue, keyOf, timestampValue } from "./values.ts"
 
@@ -22,6 +23,8 @@ const scalarOf = (value: unknown): Json => {
 
 const decoder = new Decoder({
   useBigInt64: true,
+  maxArrayLength: maxValues,
+  maxMapLength: maxValues,
   mapKeyConverter: (key) => keyOf(scalarOf(key)),
   extensionCodec: { tryToEncode: () => null, decode: extensionValue }
 })

@@ -1,16 +1,17 @@
 // Decodes Protocol Buffers by the types of .proto files. protobufjs parses the files and reads the wire format. Its
 // `toObject` would keep the well-known types as they are, and its ProtoJSON would leave out the fields that are 0.
 import { Result } from "effect"
+import { Buffer } from "node:buffer"
 import protobuf from "protobufjs"
 import { exactNumber, type Json } from "../../../base/platform/json/Json.ts"
 import { getOrInsert } from "../../../base/std/collections.ts"
 import { errorMessage, tryOr } from "../../../base/std/errors.ts"
 import { someOf } from "../../../base/std/text.ts"
 import type { PayloadFormat } from "../../../broker/publish/decodePayload.ts"
-import { shortFloat } from "../../../mqtt/sparkplug/decodeSparkplug.ts"
+import { maxValues, shortFloat } from "../../../mqtt/sparkplug/decodeSparkplug.ts"
 import { floatOf, type Integer, integerOf } from "../../../mqtt/sparkplug/readProtobuf.ts"
 import type { DeclarationError, SchemaFile } from "./SchemaFile.ts"
-import { binaryFormat, bytesValue, setMember, timestampValue, type Walk } from "./values.ts"
+import { binaryFormat, bytesValue, setMember, timestampValue, tooManyValues, type Walk } from "./values.ts"
 
 /** A message of protobufjs. Its prototype has the default values. */
 type Fields = Readonly<Record<string, unknown>> & { readonly $unknowns?: ReadonlyArray<Uint8Array> }
@@ -54,6 +55,21 @@ const checkUnknown = (type: protobuf.Type, unknown: Uint8Array, walk: Walk): voi
   if (field === undefined || (field.resolvedType instanceof protobuf.Enum && (tag & 7) === 0)) return
   walk.enter(field.name)
   throw new RangeError(`it is not of the type ${field.type}`)
+}
+
+/** Stops early in a payload with too many fields, and keeps the unknown ones for `checkUnknown`. */
+class CountingReader extends protobuf.BufferReader {
+  override discardUnknown = false
+  private fields = 0
+
+  constructor({ buffer, byteOffset, length }: Uint8Array) {
+    super(Buffer.from(buffer, byteOffset, length))
+  }
+
+  override tag(): number {
+    if (++this.fields > maxValues) throw new RangeError(tooManyValues)
+    return super.tag()
+  }
 }
 
 class Converters {
@@ -168,8 +184,6 @@ export const protobufFormat = (
       catch: (error) => ({ key: "proto", message: `${errorMessage(error)}. List the imported files too` })
     })
     return binaryFormat("Protobuf", (payload, walk) => {
-      const reader = protobuf.Reader.create(payload)
-      reader.discardUnknown = false
-      return convert(type.decode(reader) as never, walk)
+      return convert(type.decode(new CountingReader(payload)) as never, walk)
     })
   })

@@ -10,6 +10,8 @@ import { maxValues } from "../../../mqtt/sparkplug/decodeSparkplug.ts"
 
 const longestPath = 120
 
+export const tooManyValues = `it has more than ${maxValues} values`
+
 /** Names a field as the SQL of message rules does, as in "payload.rooms[1].temp". */
 export const fieldName = (path: ReadonlyArray<string | number>): string =>
   truncated(
@@ -26,7 +28,7 @@ export class Walk {
   /** Call it before each member of a list or a map, and `leave` after it. Throws at a limit. */
   enter(step: string | number): void {
     if (this.path.length >= deepestJson) this.refuse(`it is nested deeper than ${deepestJson} levels`)
-    if (++this.values > maxValues) this.refuse(`it has more than ${maxValues} values`)
+    if (++this.values > maxValues) this.refuse(tooManyValues)
     this.path.push(step)
   }
 
