@@ -132,7 +132,8 @@ export class Receiver {
 
   private hold(holder: HolderId, change: "queued" | "in_flight"): void {
     const isHere = typeof holder === "number"
-    this.isInFlight = change === "in_flight" || (isHere && this.isInFlight && this.kind !== "group")
+    this.isInFlight = change === "in_flight" ||
+      ((isHere || this.isHeldHere) && this.isInFlight && this.kind !== "group")
     if (isHere && change === "in_flight") return
     const held = this.holdings.find(([one]) => one === holder)?.[1] ?? 0
     // An expired copy still moves with its session, and expires again without a report.

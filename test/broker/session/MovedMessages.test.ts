@@ -82,6 +82,18 @@ const setUp = () => {
 }
 
 describe("MovedMessages", () => {
+  it("a session that a clean start has ended in the store keeps the records of its held messages for dead letters", () => {
+    const { arrive, install, move, session, turn } = setUp()
+    install([])
+    arrive(["late"])
+    const ended = []
+    session.inbox.addMessage(messageOf("held"), Route.of(session, subscription("t"), undefined), { sequence: 7 })
+    session.durable = { isOver: true, deliver: () => null, journal: { done: (record) => ended.push(record) } }
+    move.release()
+    arrive(["later"])
+    assert.deepStrictEqual([ended, session.inbox.sequences, turn()], [[], [7], ["late"]])
+  })
+
   it("each message arrives once, whichever ways it comes, and those of the other node come first (200 random moves)", () => {
     for (let seed = 0; seed < 200; seed++) {
       const r = new Random(seed)

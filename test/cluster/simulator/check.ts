@@ -214,9 +214,11 @@ const checkMaintenance = ({ clients, history, plan: { faults, final }, site, wor
   ![...faults, ...final === undefined ? [] : [final]].every((fault) => plannedFaults.includes(fault))
     ? []
     : history.alerts
-      // Some runs fill the historian's queue, or let messages of the stream expire, on purpose.
-      .filter(({ alert }) =>
-        `${alert.kind.name} ${alert.subject}` !== "queue_full historian0" || !site.flags["queue.max_bytes"]
+      // Some runs fill the historian's queue, or let messages of the stream expire, on purpose. Their small limit can also
+      // fill the group that has no members.
+      .filter(({ alert: { kind, subject } }) =>
+        !["queue_full historian0", "receiver_full $share/clerks/mail"].includes(`${kind.name} ${subject}`) ||
+        !site.flags["queue.max_bytes"]
       )
       .filter(({ alert }) =>
         alert.kind.name !== "reader_behind" || Number.parseInt(site.flags["streams.kept.max_age"]) > world.now

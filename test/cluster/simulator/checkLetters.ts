@@ -34,6 +34,13 @@ const exceptions: Record<string, (run: Run, owed: Owed) => boolean> = {
     ),
   // The database has forgotten the commit.
   "lost commits": (run, { sent }) => wasRewound(run, sent),
+  // The database has forgotten its only commit. So it was back in the outbox, and its session had ended meanwhile.
+  "on its way after a rewind": ({ database }, { clients, commits }) =>
+    commits?.length === 1 &&
+    database?.standby.rewinds.some(({ from, promotedAt }) =>
+      from <= commits[0].at && commits[0].at <= promotedAt &&
+      clients.some(({ visits }) => visits.some(({ askedAt, terms }) => terms.cleanStart && askedAt < promotedAt))
+    ),
   // It was still in the outbox of its publisher's node when the session ended, so it found no subscription.
   "on its way at the end": ({ history }, { endedAt, sent }) =>
     endedAt !== undefined && !history.rests.some((at) => at > sent.acknowledgedAt && at < endedAt),

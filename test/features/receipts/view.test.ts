@@ -29,3 +29,12 @@ it("a late report of a moving copy does not take back that the message has expir
   gate.apply("a", "moved")
   expect(gate.state).toBe("expired")
 })
+
+it("a second copy that waits on another node does not let a message in flight expire", () => {
+  const gate = new Receiver("gate")
+  gate.apply(25, "queued")
+  gate.apply(25, "in_flight")
+  gate.apply("a", "queued")
+  gate.apply("a", "moved")
+  expect(gate.state).toBe("in_flight")
+})

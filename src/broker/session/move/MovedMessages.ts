@@ -110,6 +110,11 @@ export class MovedMessages {
 
   // --- messages that other nodes have for the session --------------------------------------------------------------
 
+  /** A clean start ends the session in the store before its actor learns of it. From then on, it records no delivery. */
+  private get hasEnded(): boolean {
+    return this.session.isFinished || this.session.durable?.isOver === true
+  }
+
   get holdsInbox(): boolean {
     return this.isHolding && !this.isInboxFlowing
   }
@@ -325,8 +330,7 @@ export class MovedMessages {
     done: (batch: number) => void
   ): void {
     if (this.defers(() => this.arrive(from, rows, former, done))) return
-    const { isFinished, move: { startedClean } } = this.session
-    if (!isFinished && !startedClean && !this.refusesAll && rows.length > 0) {
+    if (!this.hasEnded && !this.session.move.startedClean && !this.refusesAll && rows.length > 0) {
       const came = this.came ??= new SameMessages()
       this.takeUnknown({ from, deliveries: rows, taken: [] }, (row, isSure) => {
         if (!isSure) came.add(messageOf(row.stored, this.services.topics))
@@ -373,12 +377,12 @@ export class MovedMessages {
   merge(state: SessionState, done: (batch: number) => void): void {
     const { from, isPartial, received, restored, subscriptions, taken } = state
     const { session } = this
-    if (!session.isFinished && !session.move.isLeaving) {
+    if (!this.hasEnded && !session.move.isLeaving) {
       if (!this.isHolding) this.beginHolding()
       if (from.node !== this.services.settings.node.name) this.awaitsNode = true
     }
     if (this.defers(() => this.merge(state, done))) return
-    if (!session.isFinished && !session.move.startedClean) {
+    if (!this.hasEnded && !session.move.startedClean) {
       this.taken?.offered(from, restored)
       this.staging?.progressed(state.row.outdated === true)
       let pending: SameMessages | undefined
@@ -455,7 +459,7 @@ export class MovedMessages {
    * only by their sequence, because so many rows would displace all else from the deduplication window.
    */
   takeEarly(state: SessionState): void {
-    if (this.defers(() => this.takeEarly(state)) || this.session.isFinished) return
+    if (this.defers(() => this.takeEarly(state)) || this.hasEnded) return
     const { deliveries, from, received } = state
     const { dedup } = this
     if (dedup !== null) this.keepDedup()
@@ -574,7 +578,7 @@ export class MovedMessages {
    */
   release(): void {
     const { session } = this
-    if (session.isFinished || this.defers(() => this.release())) return
+    if (this.hasEnded || this.defers(() => this.release())) return
     this.awaitsNode = this.refusesAll = false
     if (this.staging?.advance() === true) return
     this.staging = null
