@@ -1372,6 +1372,13 @@ export interface BrokerSettings {
     readonly max_total?: string | number | undefined
     /** How long a message without a Message Expiry Interval is retained, "1s" to "3650d" or "never" (for ever). A change applies to the messages that come after it, and to all after a restart. */
     readonly expiry?: string | 0 | undefined
+    /** One table for each topic filter. The first one that matches a topic replaces retain.expiry for it, and a change applies in the same way. */
+    readonly expiry_by_topic?: ReadonlyArray<{
+      /** A topic filter, as in "sensors/#". Required. It sees the whole topic, with the mount point of a listener or a tenant. */
+      readonly filter?: string | undefined
+      /** How long the messages of these topics are retained, "1s" to "3650d" or "never". */
+      readonly expiry?: string | 0 | undefined
+    }> | undefined
     /** Retained messages that may wait to be handled, 16 to 1,048,576. Above it messages are treated as with max_messages. */
     readonly mailbox_capacity?: number | undefined
   } | undefined

@@ -16,9 +16,10 @@ export const settingsWarnings = (settings: Settings): ReadonlyArray<string> => [
   ...databaseWarnings(settings)
 ]
 
-const plainTopics = ({ access, connection, rewrite, streams }: Settings) => ({
+const plainTopics = ({ access, connection, retain, rewrite, streams }: Settings) => ({
   "access.refused_subscriptions": access.refusedSubscriptions,
   "connection.response_information": [connection.responseInformation],
+  "retain.expiry_by_topic.filter": retain.expiryByTopic.map(({ filter }) => filter),
   "rewrite.rules.filter": rewrite.rules.map(({ filter }) => filter),
   ...Object.fromEntries(streams.map(({ filters, name }) => [`streams.${name}.filters`, filters]))
 })

@@ -39,6 +39,8 @@ export const shownPath = (path: string): string =>
 
 const hostAndPort = /^(?:\[[^\]]*\]|[^:]*)(?::\d*)?$/
 
+const beforeParameters = (text: string): string => text.split(/\?[\w.-]+=/, 1)[0] ?? ""
+
 /** Hides the password, the values of the query and, for HTTP and WebSocket, parts of the path that are no words. */
 export const shownAddress = (address: string): string => {
   const [, scheme, rest = ""] = /^([a-z][a-z\d+.-]*:\/\/)(.*)$/is.exec(address) ?? []
@@ -46,7 +48,8 @@ export const shownAddress = (address: string): string => {
   const isWeb = /^(?:http|ws)s?:/i.test(scheme)
   const [authority = ""] = rest.split(/[/?#]/, 1)
   // A password in which "/", "?" or "#" is not escaped reaches beyond the place where the host should end.
-  const isHostSure = hostAndPort.test(authority.slice(authority.lastIndexOf("@") + 1)) &&
+  const mayGoOn = /:.*@/.test(authority) && beforeParameters(rest).lastIndexOf("@") > authority.length
+  const isHostSure = !mayGoOn && hostAndPort.test(authority.slice(authority.lastIndexOf("@") + 1)) &&
     (isWeb || authority.includes("@") || !authority.includes(":"))
   const userEnd = (isHostSure ? authority : rest).lastIndexOf("@")
   const [, host = "", path = "", fragment = ""] = /^([^/?#]*)([^#]*)(.*)$/s.exec(rest.slice(userEnd + 1)) ?? []

@@ -65,7 +65,13 @@ export const setting = <A, Written>(
 }
 
 /** Declares a list of tables with the same keys, as `[[bridges.cloud.topics]]`. `expected` is the text for errors. */
-export const tableList = <F extends Fields>(key: string, label: string, expected: string, fields: F) => {
+export const tableList = <F extends Fields>(
+  key: string,
+  label: string,
+  expected: string,
+  fields: F,
+  ...marks: Setting["marks"]
+) => {
   const schema = () =>
     Schema.Unknown.pipe(Schema.decodeTo(
       Schema.Array(tableSchema(fields, defaultsOf(fields))),
@@ -78,7 +84,7 @@ export const tableList = <F extends Fields>(key: string, label: string, expected
       })
     ))
   const codec = { schema, shape: { kind: "tables" }, isSecret: false } as const
-  return explained<ReadonlyArray<ValuesOf<F>>>({ key, label, codec, default: [], marks: [], fields })
+  return explained<ReadonlyArray<ValuesOf<F>>>({ key, label, codec, default: [], marks, fields })
 }
 
 /** The `settings` of a table matter only while its setting `on` has one of the `values`. Otherwise forms hide them. */

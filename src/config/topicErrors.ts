@@ -1,4 +1,4 @@
-// Finds the errors of `[rewrite]`, `[auto_subscribe]` and `[[shared.groups]]`. Pure.
+// Finds the errors of `[rewrite]`, `[auto_subscribe]`, `[[shared.groups]]` and `[[retain.expiry_by_topic]]`. Pure.
 import { compileRegex, type Regex } from "../base/platform/regex/compileRegex.ts"
 import { RegexRefused } from "../base/platform/regex/parseRegex.ts"
 import { isSystemTopic, parseSharedFilter, validateTopicFilter, validateTopicName } from "../mqtt/Topic.ts"
@@ -13,8 +13,11 @@ type Issue = readonly [key: string, message: string]
 /** Patterns match the bytes of UTF-8, as in the original. Throws RegexRefused. */
 export const regexOf = ({ pattern }: RewriteRule): Regex => compileRegex(Buffer.from(pattern).toString("latin1"), true)
 
-export const topicErrors = ({ auto_subscribe, rewrite, shared, zones }: Settings): ReadonlyArray<CrossError> => [
+export const topicErrors = (
+  { auto_subscribe, retain, rewrite, shared, zones }: Settings
+): ReadonlyArray<CrossError> => [
   ...located(["shared", "groups"], shared.groups.map(policyError)),
+  ...located(["retain", "expiry_by_topic"], retain.expiryByTopic.map(({ filter }) => plainFilterError(filter))),
   ...located(["rewrite", "rules"], rewrite.rules.map(rewriteRuleError)),
   ...located(
     ["auto_subscribe", "topics"],
@@ -38,6 +41,11 @@ const expected = (key: string, what: string, value: string): Issue => [
   key,
   value === "" ? "missing: this setting is required" : `expected ${what}, got ${JSON.stringify(value)}`
 ]
+
+const plainFilterError = (filter: string): Issue | undefined =>
+  validateTopicFilter(filter) && parseSharedFilter(filter)?.filter === filter
+    ? undefined
+    : expected("filter", "a topic filter without a prefix such as $share/", filter)
 
 const policyError = ({ deadLetterTopic: topic, name }: GroupPolicy): Issue | undefined => {
   if (name === "" || /[/+#]|\*./s.test(name)) {

@@ -4,9 +4,11 @@ import { render } from "preact"
 import { Page } from "./Page.tsx"
 import { externalLogins } from "./slots.ts"
 import { loadLogin } from "./state/api.ts"
+import { ignoreRepeats } from "./state/oneClick.ts"
 import { followTheme } from "./state/theme.ts"
 
 followTheme()
+ignoreRepeats()
 if (!externalLogins.fills.some(({ finish }) => finish() !== undefined)) void loadLogin()
 const root = document.getElementById("page") ?? document.body
 // The broker has put there why this script may not load.

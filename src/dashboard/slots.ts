@@ -36,6 +36,15 @@ export const accessForms = new Slot<
 /** overview/Overview.tsx has the positions of the core's cards. */
 export const overviewCards = new Slot<FunctionComponent>()
 
+export interface WaitingLine {
+  readonly part: PartName
+  readonly name: string
+  readonly messages: number
+}
+
+/** Hooks for the page Queues. Each returns the queues of one part, such as the bridges. */
+export const waitingLines = new Slot<() => ReadonlyArray<WaitingLine>>()
+
 export interface SetUpLine {
   readonly part: PartName
   readonly text: string | undefined

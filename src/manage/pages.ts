@@ -4,7 +4,7 @@
 // come and go between requests.
 import { Schema } from "effect"
 import { readRoundedJson } from "../base/platform/json/readJson.ts"
-import { ascending } from "../base/std/collections.ts"
+import { naturally } from "../base/std/collections.ts"
 import { missing } from "./combining.ts"
 
 export const defaultLimit = 1_000
@@ -67,7 +67,7 @@ export interface Position {
 }
 
 export const comparePositions = (one: Position, other: Position): number =>
-  ascending(one.key, other.key) || ascending(one.name, other.name)
+  naturally(one.key, other.key) || naturally(one.name, other.name)
 
 export const writeCursor = ({ key, name }: Position): string =>
   Buffer.from(JSON.stringify(key === name ? [name] : [name, key])).toString("base64url")

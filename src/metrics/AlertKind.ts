@@ -38,6 +38,8 @@ export interface AlertKind {
   readonly title: string
   /** What to do, in whole sentences. */
   readonly advice: string
+  /** Turns advice that only the operator can follow into advice for a tenant. */
+  readonly adviceForTenant?: (advice: string) => string
   /** The page of the manual, with an optional anchor. */
   readonly manual: `docs/${string}`
   /**

@@ -16,7 +16,7 @@ const code = ({ reasonCode }: EventInfo): string =>
       reasonCode === 0 ? "Normal disconnection" : reasonName(reasonCode)
     }`
 
-const causes: Readonly<Record<RefusalCause, (user: string) => string>> = {
+const causes: Readonly<Record<Exclude<RefusalCause, "paused">, (user: string) => string>> = {
   unknown_user: (user) => `unknown ${user}`,
   unknown_client_id: () => "unknown client id",
   no_user_name: () => "no user name",
@@ -29,7 +29,7 @@ const causes: Readonly<Record<RefusalCause, (user: string) => string>> = {
 /** Says in a few words why a client was refused. */
 export const briefRefusal = ({ cause, reason = "", userName }: EventInfo): string => {
   const user = userName === undefined ? "user" : `user "${userName}"`
-  if (cause === undefined) return userName === undefined ? reason : `${reason} (${user})`
+  if (cause === undefined || cause === "paused") return userName === undefined ? reason : `${reason} (${user})`
   return causes[cause](user)
 }
 
@@ -37,7 +37,7 @@ export const briefRefusal = ({ cause, reason = "", userName }: EventInfo): strin
 export const describeRefusal = (info: EventInfo): string => {
   const { cause, event, reason = "" } = info
   if (event === "disconnected" && info.reason === undefined) return `the client sent DISCONNECT${advised(info)}`
-  const isSaid = cause === undefined || ["no_password", "wrong_password", "no_scram_keys"].includes(cause)
+  const isSaid = cause === undefined || ["no_password", "wrong_password", "no_scram_keys", "paused"].includes(cause)
   return (isSaid ? briefRefusal(info) : `${briefRefusal(info)} (${reason})`) + advised(info)
 }
 

@@ -115,3 +115,4 @@ export type RefusalCause =
   | "wrong_password"
   | "no_scram_keys"
   | "authenticator_failed"
+  | "paused"

@@ -276,6 +276,7 @@ describe("a dead letter", () => {
     await broker.durable(5, "one")
     await dead.receive("publish", { topic: "dead/workers/disconnected/1/jobs" })
     expect(services().groups.waiting).toBe(0)
+    await eventually("the alert ends", () => !alerts().includes("dead_letter_kept"))
   })
 
   it.each([["no topic", "", jobs], ["a topic that the group would get", "dead", "$share/workers/#"]])(

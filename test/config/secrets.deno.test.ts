@@ -91,6 +91,7 @@ describe("a secret in the settings", () => {
     ["postgres://me:p@w@h/db", "postgres://me:*@h/db"],
     ["postgres://me:12/3?#@h/db", "postgres://me:*@*/db"],
     ["postgres:///db?host=/run/postgresql", "postgres:///db?host=/run/postgresql"],
+    ["postgres://u:p@ss/word@h/db", "postgres://u:*@*/db"],
     ["host=h password=pw", "*"],
     ["broker.example:1883", "broker.example:1883"]
   ])("the address %s is shown as %s", (address, shown) => {

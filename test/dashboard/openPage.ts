@@ -9,6 +9,7 @@ export const parts = [
   "Alerts",
   "Devices",
   "Topics",
+  "Queues",
   "Streams",
   "Dead letters",
   "Try it",
@@ -19,6 +20,7 @@ export const parts = [
   "Payloads",
   "Plugins",
   "Settings",
+  "Backups",
   "Changes",
   "Log"
 ]
@@ -37,7 +39,7 @@ export const openPage = async (browser, base: string, link = `${base}/`, { provi
     reducedMotion: "reduce",
     ...options
   })
-  page.setDefaultTimeout(90_000)
+  page.setDefaultTimeout(Number(process.env["PAGE_TIMEOUT"] ?? 90_000))
   const errors: Array<string> = []
   page.on("pageerror", (error) => errors.push(String(error)))
   page.on("dialog", (dialog) => errors.push(`dialog: ${dialog.message()}`))

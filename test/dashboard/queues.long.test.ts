@@ -57,6 +57,7 @@ it("shows queues and a stream page by page, and deletes queued messages", patien
     await ui.confirm("Delete")
     await ui.sees("No waiting message matches.", queue)
   }
+  await ui.open("Queues")
   await ui.press(jobs)
   await repair(details, "group")
   assert.deepStrictEqual(await take(await connect("worker"), 1), ["60"])

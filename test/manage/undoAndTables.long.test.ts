@@ -73,6 +73,9 @@ it("splits the password from the URL of a database, and leaves other URLs alone"
   const split = (url: string) => Object.values(splitPassword(url, forms) ?? {}).join(" ")
   assert.strictEqual(split(" postgresql://a:p%40s@h:5/d?x=a@b\n"), "postgres postgresql://a@h:5/d?x=a@b p@s")
   assert.strictEqual(split("mysql://a:p/%@h/d"), "mysql mysql://a@h/d p/%")
+  for (const password of ["p@ss/word", "p/ss@word", "p@s?s@w/o", "@/"]) {
+    assert.strictEqual(split(`postgres://a:${password}@h/d?x=a@b`), `postgres postgres://a@h/d?x=a@b ${password}`)
+  }
   assert.strictEqual(split("rediss://:p@h"), "redis rediss://h p")
   for (const url of ["postgres://a@h:5/d", "postgres://a@h:5/d?x=a@b", "https://a:p@h/"]) {
     assert.strictEqual(split(url), "")

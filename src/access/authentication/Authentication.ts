@@ -438,7 +438,12 @@ export class Authentication {
     if (paused === undefined || (paused === "client_id" && this.hasGeneratedPassword(credentials))) return undefined
     counters.authentications_paused_total++
     counters.authentications_denied_total++
-    return atOwnLimit(`too many wrong passwords: authentication.failures_per_${paused}`)
+    const until = new Date(guard.endOfPause(credentials, paused)).toISOString()
+    const pause = `this ${paused.replace("_", " ")} is paused until ${until}`
+    return {
+      ...atOwnLimit(`${pause}, after too many wrong passwords (authentication.failures_per_${paused})`),
+      cause: "paused"
+    }
   }
 
   /** Counts a failed attempt. `guess` is the same for equal attempts and reveals nothing about the password. */

@@ -21,6 +21,8 @@ interface Failures {
   /** The first characters of each guess's `credentialsKey`. */
   readonly guesses: Set<string>
   pausedUntil: number
+  /** The same by the system clock, for people. */
+  shownUntil?: number
   /** For a client id: the networks that have sent a wrong password, up to the limit of guesses. */
   networks?: Set<string>
 }
@@ -74,6 +76,8 @@ class FailureTable {
     found.guesses.clear()
     found.since = now
     found.pausedUntil = now + limits.failurePauseMillis
+    // oxlint-disable-next-line no-restricted-properties -- People compare it with their clocks.
+    found.shownUntil = Date.now() + limits.failurePauseMillis
     return true
   }
 }
@@ -130,6 +134,14 @@ export class FailureGuard {
     const networks = this.clientIds.entries.get(key)?.networks ?? new Set()
     if (networks.has(networkKey(address))) return "client_id"
     return networks.size < this.limits.failuresPerClientId || this.isAtHome(guesser) ? undefined : "client_id"
+  }
+
+  /** The end of the pause that `pauseOf` has named, in ms since 1970. */
+  endOfPause(guesser: Guesser, by: Named): number {
+    const found = by === "address"
+      ? this.addresses.entries.get(networkKey(guesser.address))
+      : this.clientIds.entries.get(this.keyOf(guesser) ?? "")
+    return found?.shownUntil ?? 0
   }
 
   private isAtHome({ address, clientId, userName }: Guesser): boolean {

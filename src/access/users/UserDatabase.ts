@@ -1,5 +1,6 @@
 // The users that the node keeps itself. All are in memory, and each is a record in the store. They are read at the
 // start, and the management API changes them.
+import { naturally } from "../../base/std/collections.ts"
 import { searchFor } from "../../base/std/text.ts"
 import { Signal } from "../../base/std/hooks.ts"
 import { qualifiedUserName, tenantNameOf } from "../../config/tenantNames.ts"
@@ -82,7 +83,7 @@ export class UserDatabase extends NamedRecords<User> {
    * beginning.
    */
   page(after: string, limit: number, skip = 0, names = this.namesWith("")): ReadonlyArray<User> {
-    const first = names.findIndex((name) => name > after)
+    const first = names.findIndex((name) => naturally(name, after) > 0)
     return first < 0
       ? []
       : names.slice(first + skip, first + skip + limit).flatMap((name) => this.entries.get(name) ?? [])
@@ -90,7 +91,7 @@ export class UserDatabase extends NamedRecords<User> {
 
   /** Returns the names that contain the text, in any letter case, in order. */
   namesWith(text: string): ReadonlyArray<string> {
-    const names = this.names ??= [...this.entries.keys()].sort()
+    const names = this.names ??= [...this.entries.keys()].sort(naturally)
     const fits = searchFor(text.toLowerCase())
     return text === "" ? names : names.filter((name) => fits(name.toLowerCase()))
   }

@@ -11,6 +11,25 @@ export const sum = (numbers: Iterable<number>): number => sumOf(numbers, (one) =
 /** A comparator for `sort`. Strings are ordered by their UTF-16 code units, whatever the locale. */
 export const ascending = <A extends string | number>(one: A, other: A): number => one < other ? -1 : one > other ? 1 : 0
 
+const isDigitAt = (text: string, at: number): boolean =>
+  at >= 0 && at < text.length && (text.charCodeAt(at) ^ 0x30) < 10
+
+const endOfDigits = (text: string, at: number): number => {
+  while (isDigitAt(text, at)) at++
+  return at
+}
+
+/** The natural order of names: "room2" comes before "room10". Of two runs of digits, the shorter one comes first. */
+export const naturally = <A extends string | number>(one: A, other: A): number => {
+  if (typeof one !== "string" || typeof other !== "string") return ascending(one, other)
+  const length = Math.min(one.length, other.length)
+  let at = 0
+  while (at < length && one.charCodeAt(at) === other.charCodeAt(at)) at++
+  const isInNumber = isDigitAt(one, at - 1) || (isDigitAt(one, at) && isDigitAt(other, at))
+  return (isInNumber ? endOfDigits(one, at) - endOfDigits(other, at) : 0) ||
+    (at < length ? one.charCodeAt(at) - other.charCodeAt(at) : one.length - other.length)
+}
+
 export const getOrInsert = <K, V>(map: Map<K, V>, key: K, make: (key: K) => NoInfer<V>): V => {
   let value = map.get(key)
   if (value === undefined) map.set(key, value = make(key))

@@ -63,6 +63,8 @@ export class Listeners {
   private readonly running = new Map<string, Running>()
   /** Listeners that the operator has stopped. */
   private readonly stopped = new Set<string>()
+  /** The reasons why listeners do not run as the settings say, by their names. */
+  readonly failures = new Map<string, string>()
 
   private constructor(options: ListenersOptions) {
     this.options = options
@@ -147,13 +149,14 @@ export class Listeners {
     return Effect.catch(
       this.begin(settings),
       ({ detail }) =>
-        Effect.sync(() =>
+        Effect.sync(() => {
+          this.failures.set(settings.name, detail)
           this.options.services.log.warning("default WebSocket listener not opened", {
             listener: settings.name,
             reason: detail,
             remedy: "set listeners.ws.port, or listeners.ws.enabled = false"
           }, worksByDefault)
-        )
+        })
     )
   }
 
@@ -191,6 +194,7 @@ export class Listeners {
       this.settings = settings
       const wanted = this.bounded(settings).filter(({ enabled }) => enabled)
       const failed: Array<string> = []
+      this.failures.clear()
       for (const name of [...this.running.keys()]) {
         if (!wanted.some((one) => one.name === name)) yield* this.end(name)
       }
@@ -206,6 +210,7 @@ export class Listeners {
         yield* Effect.catch(change, (failure) =>
           Effect.sync(() => {
             failed.push(one.name)
+            this.failures.set(one.name, failure.detail)
             this.options.services.log.error(
               "listener not changed",
               { listener: one.name, reason: failure.detail },
@@ -298,6 +303,7 @@ export class Listeners {
       Effect.onError(() => Scope.close(scope, Exit.void))
     )
     root.startChild(supervisor.asChild)
+    this.failures.delete(settings.name)
     this.running.set(settings.name, { listener, supervisor, scope, transport, bound, boundScope })
   })
 
@@ -358,6 +364,7 @@ export class Listeners {
     const { log } = this.options.services
     return Effect.match(reload, {
       onFailure: ({ detail }) => {
+        this.failures.set(listener.settings.name, `the old certificate stays in force: ${detail}`)
         log.error("certificate not changed: the old one stays in force", {
           listener: listener.settings.name,
           reason: detail
@@ -365,7 +372,9 @@ export class Listeners {
         return false
       },
       onSuccess: (changed) => {
-        if (changed) log.info("certificate changed", { listener: listener.settings.name })
+        if (!changed) return true
+        this.failures.delete(listener.settings.name)
+        log.info("certificate changed", { listener: listener.settings.name })
         return true
       }
     })

@@ -6,6 +6,7 @@ import { MailboxActor } from "../../base/otp/MailboxActor.ts"
 import type { Scheduler } from "../../base/otp/Scheduler.ts"
 import type { Timed, TimerWheel } from "../../base/otp/TimerWheel.ts"
 import { SetOnce } from "../../base/std/hooks.ts"
+import { retainedFor } from "../../config/sections/retain.ts"
 import type { RetainSettings } from "../../config/Settings.ts"
 import { Ledger } from "../../metrics/ledger/Ledger.ts"
 import { messageOwner, noOwner } from "../../metrics/ledger/Owner.ts"
@@ -298,8 +299,8 @@ export class Retainer extends MailboxActor<Message> {
   expiryOf(message: Message): number {
     const { downtimes } = this.scheduler.clock
     if (message.expiresAt !== 0) return refundExpiry(downtimes, message).expiresAt
-    if (this.settings.expiryMillis === Infinity) return 0
-    return message.receivedAt + this.settings.expiryMillis + downtimes.refundOf(message.receivedAt)
+    const millis = retainedFor(this.settings, message.topic)
+    return millis === Infinity ? 0 : message.receivedAt + millis + downtimes.refundOf(message.receivedAt)
   }
 
   /** The system clock was corrected. */

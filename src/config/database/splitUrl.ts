@@ -48,8 +48,11 @@ export const splitUrl = (kind: DatabaseKind, url: string): Result.Result<UrlPart
     parameters,
     fragment
   }))
-  return Result.isSuccess(parts) && parts.success.servers.length > 0 ? Result.succeed(parts.success) : Result.fail(
-    `${expected}. Check the hosts and their ports. In a name or a password, write % / ? # as %25 %2F %3F %23`
+  // In "user:p@ss/word@host", a part of the password would be the host, and appear in errors.
+  const isUnclear = password !== "" && path.includes("@")
+  if (Result.isSuccess(parts) && parts.success.servers.length > 0 && !isUnclear) return Result.succeed(parts.success)
+  return Result.fail(
+    `${expected}. Check the hosts and their ports. In a name or a password, write % / ? # @ as %25 %2F %3F %23 %40`
   )
 }
 

@@ -1,4 +1,4 @@
-// Shows users, access rules and their test, issuers of tokens, bans, accounts and API keys.
+// Shows users, access rules, their test, issuers of tokens, bans, accounts and API keys, each in a tab.
 import { useEffect, useState } from "preact/hooks"
 import { tokenOfPairs } from "../../access/rules/claimPairs.ts"
 import { InputError } from "../../base/std/InputError.ts"
@@ -6,11 +6,11 @@ import type { AccessResult } from "../../manage/accessRules/api.ts"
 import { accessForms } from "../slots.ts"
 import { ask, isOpen, mayChange, withQuery } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
-import { route } from "../state/route.ts"
+import { go, route } from "../state/route.ts"
 import { useShared } from "../state/Shared.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
-import { Field, type Fields, Form } from "../widgets/Form.tsx"
+import { Field, type Fields, Form, Switch } from "../widgets/Form.tsx"
 import { Badge } from "../widgets/notices.tsx"
 import { onDemand } from "../widgets/onDemand.tsx"
 import { TenantField } from "../widgets/Tenant.tsx"
@@ -28,27 +28,35 @@ const IssuerPage = onDemand(async () => (await import("./Tokens.tsx")).IssuerPag
 
 export const Access = () => {
   const { parameters } = useShared(route)
-  if (!isOpen("config")) return <Cards />
+  if (!isOpen("config")) return <Tabs />
   if (parameters.has("issuer")) return <IssuerPage />
   const form = accessForms.fills.find(({ name }) => name === parameters.get("form"))
-  return form ? <form.View /> : <Cards />
+  return form ? <form.View /> : <Tabs />
 }
 
-const Cards = () => (
-  <div class="columns">
-    <div class="part">
-      <Users />
-      {isOpen("rules/page") && <AccessRules />}
-      {isOpen("config") && <Tokens />}
-    </div>
-    <div class="part">
-      {isOpen("rules/test") && <AccessTest />}
-      {isOpen("bans") && <Bans />}
-      {mayChange() && <Accounts />}
-      <Keys />
-    </div>
-  </div>
-)
+const Tabs = () => {
+  const all = [
+    ["users", Users, true],
+    ["rules", AccessRules, isOpen("rules/page")],
+    ["test", AccessTest, isOpen("rules/test")],
+    ["tokens", Tokens, isOpen("config")],
+    ["bans", Bans, isOpen("bans")],
+    ["accounts", Accounts, mayChange()],
+    ["keys", Keys, true]
+  ] as const
+  const tabs = all.filter(([, , isShown]) => isShown)
+  const [chosen, View] = tabs.find(([name]) => name === route.value.parameters.get("tab")) ?? all[0]
+  return (
+    <>
+      <Switch
+        options={tabs.map(([name]) => [name, texts.accessTabs[name]])}
+        chosen={chosen}
+        choose={(tab) => go("access", undefined, { tab })}
+      />
+      <View />
+    </>
+  )
+}
 
 const t = texts.accessTest
 const c = texts.columns

@@ -1,5 +1,6 @@
 // The access rules in the store of the broker, in the order in which it asks them.
 import { claimsOfPairs, pairsOfClaims } from "../../access/rules/claimPairs.ts"
+import { tryOr } from "../../base/std/errors.ts"
 import { InputError } from "../../base/std/InputError.ts"
 import type { KeptRule, RuleChange, RuleChanged, RulesPage } from "../../manage/accessRules/api.ts"
 import { shortened, withMarks } from "../format/names.ts"
@@ -23,8 +24,16 @@ const t = texts.accessRules
 const manual = "docs/guides/access-rules.md"
 const c = texts.columns
 
+/** A value with a comma would look like a list, so it stands in quotes. */
 const listed = (value: unknown): string =>
-  [value].flat().map((one) => typeof one === "string" ? one : JSON.stringify(one)).join(", ")
+  [value].flat().map((one) => typeof one === "string" && !one.includes(",") ? one : JSON.stringify(one)).join(", ")
+
+const valueOfLine = (line: string): string => {
+  if (!line.includes(",")) return line
+  const quoted: unknown = tryOr(() => JSON.parse(line), undefined)
+  if (typeof quoted !== "string") throw new Error(t.hasComma(line))
+  return quoted
+}
 
 const sentenceOf = ({ rule: { action = "pubsub", topics = t.allTopics, ...who } }: KeptRule): string =>
   [
@@ -101,7 +110,7 @@ const ruleOf = (field: Fields, former: RuleTable = {}): RuleTable => {
     const lines = field(key).split(/\r?\n/).filter((line) => line !== "")
     const isDefault = key === "action" && former["effect"] !== undefined && former[key] === undefined
     if (lines.join("\n") === (isDefault ? "pubsub" : linesOf(former[key]))) continue
-    const values = lines.map((line) => valuesOf(former[key]).find((one) => listed(one) === line) ?? line)
+    const values = lines.map((line) => valuesOf(former[key]).find((one) => listed(one) === line) ?? valueOfLine(line))
     rule[key] = values.length > 1 || (key === "topics" && values.length > 0) ? values : values[0]
   }
   rule["binding"] = field("binding") !== "" || undefined
@@ -140,7 +149,7 @@ const add = (field: Fields) => {
 const RuleFields = ({ others, rule }: { readonly others: ReadonlyArray<KeptRule>; readonly rule?: RuleTable }) => {
   const of = (name: string) => {
     const defaultValue = linesOf(rule?.[name])
-    return { name, defaultValue, ...defaultValue.includes("\n") && { type: "lines" as const } }
+    return { name, defaultValue, ...name !== "effect" && name !== "action" && { type: "lines" as const } }
   }
   const isForAllTopics = rule !== undefined && rule["topics"] === undefined
   return (

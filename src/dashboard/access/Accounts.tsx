@@ -1,8 +1,10 @@
 // The accounts with which people log in here. Only administrators see them.
+import { useState } from "preact/hooks"
+import { parseName } from "../../config/tenantNames.ts"
 import type { AccountsPage } from "../../manage/accounts/api.ts"
 import type { KeysPage } from "../../manage/keys/api.ts"
 import { accessForms } from "../slots.ts"
-import { inPath, isOpen, withQuery } from "../state/api.ts"
+import { inPath, isOpen, login, withQuery } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { go } from "../state/route.ts"
 import { tenantFlag } from "../state/tenants.ts"
@@ -13,6 +15,7 @@ import { Action } from "../widgets/Dialog.tsx"
 import { Check, Field, type Fields } from "../widgets/Form.tsx"
 import { Pager, Table, usePages } from "../widgets/Table.tsx"
 import { tenantColumn, TenantField, useTenantFilter } from "../widgets/Tenant.tsx"
+import { Paragraph } from "../widgets/Text.tsx"
 import { changeWithPreview, deleteAnyway } from "../widgets/withPreview.tsx"
 import { accountTexts as t } from "./accountTexts.ts"
 
@@ -32,12 +35,27 @@ const add = (field: Fields) =>
     tenant: field("tenant") || undefined
   })
 
+const Role = ({ of }: { readonly of?: string }) => (
+  <Field label={texts.keys.role} name="role" options={["viewer", "administrator"]} defaultValue={of} />
+)
+
+const NameAndTenant = ({ tenant }: { readonly tenant: string | undefined }) => {
+  const [name, setName] = useState("")
+  const [owner, setOwner] = useState(tenant ?? login.value?.tenant)
+  return (
+    <>
+      <Field label={c.name} name="name" required wide onText={setName} />
+      <TenantField tenant={tenant} onText={setOwner} />
+      {owner && <Paragraph class="note" of={t.logsInAs(parseName(name || "ann", owner).full)} />}
+    </>
+  )
+}
+
 export const AddAccount = ({ tenant }: { readonly tenant: string | undefined }) => (
   <Action words={t.add} manual={manual} run={add}>
-    <Field label={c.name} name="name" required wide />
-    <TenantField tenant={tenant} />
+    <NameAndTenant tenant={tenant} />
     <Password />
-    <Field label={texts.keys.role} name="role" options={["administrator", "viewer"]} />
+    <Role />
   </Action>
 )
 
@@ -65,6 +83,7 @@ export const Accounts = () => {
       }
     >
       <Table
+        stacks
         response={response}
         rows={response.value?.accounts}
         keyOf={(row) => row.name}
@@ -73,8 +92,21 @@ export const Accounts = () => {
           title: texts.keys.role,
           cell: (row) => row.role
         }]}
-        actions={({ name }) => (
+        actions={({ name, role }) => (
           <>
+            <Action
+              words={t.role}
+              manual={manual}
+              subject={name}
+              run={(field) =>
+                changeWithPreview({
+                  method: "PUT",
+                  path: `accounts/${inPath(name)}/role`,
+                  body: { role: field("role") }
+                }, { subject: name })}
+            >
+              <Role of={role} />
+            </Action>
             <Action
               words={t.password}
               manual={manual}

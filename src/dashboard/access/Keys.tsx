@@ -9,6 +9,7 @@ import { Card } from "../widgets/Card.tsx"
 import { Command, ctl } from "../widgets/Copy.tsx"
 import { Action } from "../widgets/Dialog.tsx"
 import { Check, Field, type Fields } from "../widgets/Form.tsx"
+import { ShownOnce } from "../widgets/ShownOnce.tsx"
 import { Pager, Table, usePages } from "../widgets/Table.tsx"
 import { tenantColumn, TenantField, useTenantFilter } from "../widgets/Tenant.tsx"
 import { Text, Time } from "../widgets/Text.tsx"
@@ -39,19 +40,23 @@ export const AddKey = ({ onAdded, tenant }: AddProps) => {
   )
 }
 
-export const NewSecret = ({ of }: { readonly of: AddedKey | undefined }) =>
-  of === undefined ? null : (
-    <div class="note good">
-      {t.once}
-      <Command text={`${of.key.name}:${of.secret}`} />
-    </div>
-  )
+export const NewSecrets = ({ of }: { readonly of: ReadonlyArray<AddedKey> }) =>
+  of.map(({ key, secret }) => (
+    <ShownOnce key={secret}>
+      {(taken) => (
+        <>
+          {t.once}
+          <Command text={`${key.name}:${secret}`} onCopy={taken} />
+        </>
+      )}
+    </ShownOnce>
+  ))
 
 export const Keys = () => {
   const [tenant, filter] = useTenantFilter()
   const pages = usePages(tenant)
   const response = useLive<KeysPage>(withQuery("keys", { tenant, limit: perPage, after: pages.after }))
-  const [added, setAdded] = useState<AddedKey>()
+  const [added, setAdded] = useState<ReadonlyArray<AddedKey>>([])
   return (
     <Card
       title={t.title}
@@ -60,11 +65,11 @@ export const Keys = () => {
       tools={
         <>
           {filter}
-          <AddKey tenant={tenant} onAdded={setAdded} />
+          <AddKey tenant={tenant} onAdded={(key) => setAdded((all) => [...all, key])} />
         </>
       }
     >
-      <NewSecret of={added} />
+      <NewSecrets of={added} />
       <Table
         response={response}
         rows={response.value?.keys}

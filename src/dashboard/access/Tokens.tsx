@@ -8,7 +8,7 @@ import { Editor } from "../forms/Editor.tsx"
 import { Fields, MoreFields, NameField } from "../forms/Fields.tsx"
 import { AddButton, FormLink, type FormProps, ListOrForm } from "../forms/ListOrForm.tsx"
 import { mayChange, send } from "../state/api.ts"
-import { go, route } from "../state/route.ts"
+import { route } from "../state/route.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { ctl } from "../widgets/Copy.tsx"
@@ -20,7 +20,7 @@ import { Paragraph, Text, Time } from "../widgets/Text.tsx"
 const t = {
   title: "Tokens",
   add: "Add an issuer",
-  begin: "Let clients log in with tokens (JWT)",
+  none: "With an issuer, clients log in with tokens (JWT) instead of passwords.",
   issuer: "Issuer",
   audience: "Audience",
   any: "any",
@@ -57,14 +57,6 @@ const Issuers = () => {
     ...hasCommon ? [{ name: common, path: common }] : [],
     ...namesOf(basis, "jwt_issuers").map((name) => ({ name, path: `jwt_issuers.${name}` }))
   ]
-  if (rows.length === 0) {
-    const begin = () => go("access", undefined, { issuer: "named", form: "new" })
-    return !mayChange() ? null : (
-      <p class="inset">
-        <button class="link" onClick={begin}>{t.begin}</button>
-      </p>
-    )
-  }
   const listed = (key: string) => [basis.inForce.find((one) => one.key === key)?.value ?? []].flat().join(", ")
   return (
     <>
@@ -77,6 +69,7 @@ const Issuers = () => {
           stacks
           rows={rows}
           keyOf={(row) => row.path}
+          empty={t.none}
           columns={[
             {
               title: texts.columns.name,
@@ -89,7 +82,7 @@ const Issuers = () => {
           ]}
         />
       </Card>
-      {mayChange() && <TokenTest />}
+      {mayChange() && rows.length > 0 && <TokenTest />}
     </>
   )
 }

@@ -9,5 +9,6 @@ addPart("access", onDemand(async () => (await import("./Access.tsx")).Access), {
   place: ["setUp", 2],
   icon: lock,
   manual: "docs/concepts/security.md#users-accounts-and-api-keys",
-  reads: "users"
+  reads: "users",
+  filters: ["tab", "of"]
 })

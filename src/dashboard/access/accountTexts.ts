@@ -6,6 +6,13 @@ export const accountTexts = {
     title: "Add an account",
     effect: "It opens only this dashboard. The password has at least 8 characters."
   },
+  logsInAs: (name: string) => `This account logs in as ${name}.`,
+  role: {
+    verb: "Change role",
+    title: "Change the role of this account",
+    effect:
+      "It applies at once, also in browsers that are logged in. API keys that the account has made keep their roles."
+  },
   password: {
     verb: "Set password",
     title: "Set a new password",

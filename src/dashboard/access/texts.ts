@@ -2,6 +2,15 @@
 import { counted } from "../format/numbers.ts"
 
 export const accessTexts = {
+  accessTabs: {
+    users: "Users",
+    rules: "Access rules",
+    test: "Test",
+    tokens: "Tokens",
+    bans: "Bans",
+    accounts: "Accounts",
+    keys: "API keys"
+  },
   users: {
     title: "Users",
     none: "The broker has no users of its own.",
@@ -53,6 +62,8 @@ export const accessTexts = {
     any: "any",
     binding: "Binding: also deny superusers and API keys",
     allTopics: "all topics",
+    hasComma: (line: string) =>
+      `Write one value in each line. If the comma belongs to the value, put it in quotes: ${JSON.stringify(line)}`,
     more: "More conditions",
     claims: "Claims, one in each line",
     claimsExample: "realm_access.roles=operator",
@@ -61,7 +72,7 @@ export const accessTexts = {
       verb: "Add rule",
       title: "Add an access rule",
       effect:
-        "The first rule that matches decides. By default, all else is allowed. %u stands for the user name, %c for the client id, ${claim:NAME} for a claim."
+        "The first rule that matches decides. By default, all else is allowed. Each field takes one value a line. %u stands for the user name, %c for the client id, ${claim:NAME} for a claim."
     },
     edit: { verb: "Save", title: "Edit this access rule", effect: "The rule gets a new ID if you change it." },
     editVerb: "Edit",

@@ -1,5 +1,6 @@
 // Shows one client or address. It shows the events even if the client is offline or was refused.
 import { useState } from "preact/hooks"
+import { naturally } from "../../base/std/collections.ts"
 import type { ClientDetails as Details } from "../../manage/clients/api.ts"
 import type { ClientEvent, Events } from "../../manage/events/api.ts"
 import { addBan, BanFields } from "../access/Bans.tsx"
@@ -128,7 +129,9 @@ export const ClientDetails = ({ id: name, tenant }: ClientName) => {
       <LastValues
         id={id}
         tenant={tenant}
-        topics={[...new Set([records.flatMap((one) => one.lastTopic ?? []), client?.published_to ?? []].flat())].sort()}
+        topics={[...new Set([records.flatMap((one) => one.lastTopic ?? []), client?.published_to ?? []].flat())].sort(
+          naturally
+        )}
       />
       {records.map((one) => one.footer(client))}
     </>

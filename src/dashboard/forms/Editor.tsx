@@ -6,11 +6,11 @@ import type { ConfigChanged, ConfigDiff } from "../../manage/config/api.ts"
 import type { KeyError } from "../../manage/errors.ts"
 import type { ManualSection } from "../manualSections.ts"
 import { ask, mayChange, messageOf, RequestRefused } from "../state/api.ts"
-import { go, guardRoute, route } from "../state/route.ts"
+import { go, route } from "../state/route.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { Command } from "../widgets/Copy.tsx"
-import { question } from "../widgets/Dialog.tsx"
+import { useLeaveQuestion } from "../widgets/Dialog.tsx"
 import { Switch } from "../widgets/Form.tsx"
 import { HelpLink } from "../widgets/HelpLink.tsx"
 import { Alert, Waiting } from "../widgets/notices.tsx"
@@ -56,9 +56,6 @@ const errorsOf = (thrown: unknown): ReadonlyArray<KeyError> => {
     : [{ key: "", message: messageOf(thrown) }]
 }
 
-const askToLeave = (leave: () => void): void =>
-  question.set({ words: t.leave, isDangerous: true, isQuiet: true, run: leave })
-
 export const Editor = (
   { children, drafts, isWaiting = false, manual, only, removal, testers, testVerb, title }: Props
 ) => {
@@ -98,14 +95,11 @@ export const Editor = (
 
   // The proposals of the form for a new table are no loss.
   const isUnsaved = isWritable && isChanged && (!drafts[0].isNew || drafts.some(({ isTouched }) => isTouched))
-  useLayoutEffect(() => {
-    guardRoute(isUnsaved ? askToLeave : undefined)
-    return () => guardRoute(undefined)
-  }, [isUnsaved])
+  const letLeave = useLeaveQuestion(isUnsaved ? t.leave : undefined)
 
   const close = () => go(route.value.part)
   const closeSaved = () => {
-    guardRoute(undefined)
+    letLeave()
     close()
   }
   const save = async (wanted: Change, asks?: Confirmation) => {

@@ -24,7 +24,7 @@ interface Props<A> {
   readonly children: (response: A, replace: (next: A) => void) => ComponentChildren
 }
 
-export const Tester = <A extends { readonly ok: boolean }>(
+export const Tester = <A extends { readonly ok: boolean; readonly steps?: ReadonlyArray<DryRunStep> }>(
   { children, hasError, more, of, path, words }: Props<A>
 ) => {
   const body = { name: of.table.named ? of.name : undefined, ...changeOf(useBasis(), [of]), ...more }
@@ -45,7 +45,10 @@ export const Tester = <A extends { readonly ok: boolean }>(
     if (isBusy) return <Badge tone="idle">{t.running}</Badge>
     if (last === undefined) return null
     if (last.asked !== asked) return <Badge tone="idle">{t.outdated}</Badge>
-    return last.response?.ok && !hasError ? <Badge tone="good">{t.passed}</Badge> : <Badge tone="bad">{t.failed}</Badge>
+    if (!last.response?.ok || hasError) return <Badge tone="bad">{t.failed}</Badge>
+    return last.response.steps?.some(({ is_doubtful }) => is_doubtful)
+      ? <Badge tone="warn">{t.doubtful}</Badge>
+      : <Badge tone="good">{t.passed}</Badge>
   }
   const tools = (
     <>
@@ -77,8 +80,8 @@ export const TestShortcut = ({ verb = t.run }: { readonly verb: string | undefin
 
 export const Steps = ({ of }: { readonly of: ReadonlyArray<DryRunStep> }) => (
   <ol class="events steps">
-    {of.map(({ advice, ok, step, text }, at) => (
-      <li key={at} class={ok ? "good" : "bad"}>
+    {of.map(({ advice, is_doubtful, ok, step, text }, at) => (
+      <li key={at} class={!ok ? "bad" : is_doubtful ? "warn" : "good"}>
         <b>{t.steps.get(step) ?? step}</b>
         <div>
           <p>

@@ -30,11 +30,13 @@ interface Saving {
   readonly onSaved?: () => unknown
   /** The question for a change that always needs a confirmation. */
   readonly asks?: Confirmation | undefined
+  /** The number of the revision, if `undo` names it by its id. */
+  readonly undone?: number
 }
 
 const previewIn = ({ nodes, preview }: ConfigChanged): Preview => preview ?? previewOfNodes(nodes)
 
-export const saveChange = async (wanted: ConfigChange, { asks, onSaved }: Saving): Promise<void> => {
+export const saveChange = async (wanted: ConfigChange, { asks, onSaved, undone }: Saving): Promise<void> => {
   const first = await send<ConfigChanged>("PATCH", "config", { ...wanted, dry_run: true })
   const request = { revision: first.revision, ...wanted }
   await withPreview({
@@ -47,7 +49,7 @@ export const saveChange = async (wanted: ConfigChange, { asks, onSaved }: Saving
       const outcome: ConfigChanged = await (await change("PATCH", "config", { ...request, confirm })).json()
       await onSaved?.()
       savedAt = location.hash
-      saved.set({ ...outcome, undone: wanted.undo })
+      saved.set({ ...outcome, undone: undone ?? wanted.undo })
       scrollTo(0, 0)
     },
     children: (

@@ -55,6 +55,7 @@ export const formTexts = {
     run: "Test",
     running: "Testing…",
     passed: "Passed",
+    doubtful: "Not confirmed",
     failed: "Failed",
     outdated: "Changed since",
     invalidForm: "The form has an error. Correct the red field, and test again.",
@@ -105,6 +106,7 @@ export const formTexts = {
     one: (name: string) => `Listener ${name}`,
     type: "Type",
     limit: "Limit",
+    failedOn: (node: string, reason: string) => `On ${node}: ${reason}`,
     remove: { verb: "Remove", title: "Remove this listener?" }
   },
   streams: {
@@ -154,7 +156,12 @@ export const formTexts = {
     upToDate: "up to date",
     behind: "behind",
     export: "Export as TOML",
-    restore: { verb: "Restore", title: "Restore these settings?", effect: "This makes a new revision." }
+    undo: { verb: "Undo this change", title: "Undo this change?", effect: "Later changes stay." },
+    restore: {
+      verb: "Restore",
+      title: "Restore these settings?",
+      effect: "This reverts all later changes, and makes a new revision."
+    }
   },
   setUp: {
     title: "Set up",

@@ -1,6 +1,6 @@
 // The addresses on which clients connect, the certificates for them, and the form for a listener.
 import { isTlsType, isWebSocketType, usualPorts } from "../../config/listenerTypes.ts"
-import type { ListenerStatus } from "../../manage/listeners/api.ts"
+import type { ListenerFailures, ListenerStatus } from "../../manage/listeners/api.ts"
 import { useBasis, useDraft } from "../forms/basis.tsx"
 import { Control } from "../forms/Control.tsx"
 import type { Basis } from "../forms/draft.ts"
@@ -8,12 +8,14 @@ import { Editor } from "../forms/Editor.tsx"
 import { Fields, MoreFields, NameField, SettingField } from "../forms/Fields.tsx"
 import { AddButton, FormLink, type FormProps, ListOrForm } from "../forms/ListOrForm.tsx"
 import { listenersAdditions } from "../slots.ts"
+import { useInUse } from "../state/inUse.ts"
 import { useLive } from "../state/live.ts"
 import { State } from "../system/State.tsx"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { ctl } from "../widgets/Copy.tsx"
-import { Table } from "../widgets/Table.tsx"
+import { Alert } from "../widgets/notices.tsx"
+import { MissingNodes, Table } from "../widgets/Table.tsx"
 import { Name } from "../widgets/Text.tsx"
 import { Files } from "./Files.tsx"
 
@@ -31,6 +33,14 @@ export const Listeners = () => (
 
 const List = () => {
   const response = useLive<ReadonlyArray<ListenerStatus>>("listeners")
+  const { failures = [], missing } = useLive<ListenerFailures>("listeners/failures").value ?? {}
+  const isCluster = useInUse("cluster")
+  const stateOf = ({ name, state }: ListenerStatus) => {
+    const own = failures.filter(({ listener }) => listener === name)
+    if (own.length === 0) return <State state={state} />
+    const lines = new Set(own.map(({ node, reason }) => isCluster ? t.failedOn(node, reason) : reason))
+    return <State state="troubled" reason={[...lines].join(" · ")} />
+  }
   const badges = listenersAdditions.fills.map(({ useBadge }) => useBadge())
   return (
     <Card
@@ -40,6 +50,10 @@ const List = () => {
       tools={<AddButton verb={t.add} />}
     >
       {listenersAdditions.fills.map(({ Notes }, index) => <Notes key={index} />)}
+      <MissingNodes of={missing} />
+      {failures.filter(({ listener }) => response.value?.every(({ name }) => name !== listener)).map((one) => (
+        <Alert key={one.listener + one.node} of={`${t.one(one.listener)}. ${t.failedOn(one.node, one.reason)}`} />
+      ))}
       <Table
         stacks
         response={response}
@@ -47,7 +61,7 @@ const List = () => {
         keyOf={(row) => row.name}
         columns={[
           { title: c.name, cell: (row) => <FormLink name={row.name} /> },
-          { title: c.state, cell: (row) => <State state={row.state} /> },
+          { title: c.state, cell: stateOf },
           {
             title: t.type,
             cell: (row) => (

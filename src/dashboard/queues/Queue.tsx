@@ -1,5 +1,5 @@
 // The messages in the queue of a session or a shared group, with buttons that delete them. Only for administrators.
-import { useState } from "preact/hooks"
+import { useEffect, useMemo, useState } from "preact/hooks"
 import { counted } from "../../base/std/text.ts"
 import type { QueueDeletion, QueuedMessage, QueuePage } from "../../manage/queues/api.ts"
 import { withPart } from "../../manage/queues/deleteInParts.ts"
@@ -10,7 +10,7 @@ import { texts } from "../texts.ts"
 import { CopyCommand, ctl } from "../widgets/Copy.tsx"
 import { Action, question } from "../widgets/Dialog.tsx"
 import { Search } from "../widgets/Form.tsx"
-import { MessageTable, useMessages } from "../widgets/MessageTable.tsx"
+import { MessageContent, MessageTable, useMessages } from "../widgets/MessageTable.tsx"
 import { showError } from "../widgets/notices.tsx"
 import { usePages } from "../widgets/Table.tsx"
 
@@ -30,8 +30,15 @@ const t = {
   }),
   stays: (messages: number) =>
     `${counted(messages, "message")} in flight cannot be deleted while the client is connected.`,
-  gone: "No such message waits any more."
+  unlisted: (messages: number) => `Not listed: ${counted(messages, "message")}, such as expired ones that still count.`,
+  gone: "No such message waits any more.",
+  notFound: "The message was not found. If it is still in the list, its queue has moved: delete it again there."
 } as const
+
+/** The list loads again after this pause in ms, or after four times as long as it took. */
+const pauseMillis = 2_000
+
+const manual = "docs/guides/dashboard.md#see-what-waits"
 
 type Choice = { readonly id: string } | { readonly filter: string } | { readonly all: "true" }
 
@@ -48,8 +55,8 @@ const remove = async (
     sum = withPart(sum, await (await change("DELETE", withQuery(path, query))).json())
     if (sum.missing?.length) throw new Error(texts.page.missing(sum.missing.map(({ node }) => node)))
   } while (sum.next !== null)
-  if (sum.messages === 0) throw new Error(sum.in_flight > 0 ? t.stays(sum.in_flight) : t.gone)
-  return sum
+  if (sum.messages > 0) return sum
+  throw new Error(sum.in_flight > 0 ? t.stays(sum.in_flight) : "id" in choice ? t.notFound : t.gone)
 }
 
 interface Props {
@@ -66,28 +73,45 @@ export const Queue = ({ name, of, tenant }: Props) => {
   const [edition, setEdition] = useState({})
   const pages = usePages(`${path} ${filter}`)
   const pathAfter = (after?: string) => withQuery(path, { filter: filter || undefined, tenant, limit: 20, after })
-  const response = useMessages<QueuePage>(pathAfter, pages, edition)
+  const [round, setRound] = useState({})
+  const askedAt = useMemo(() => performance.now(), [pathAfter(pages.after), edition, round])
+  const loaded = useMessages<QueuePage>(pathAfter, pages, askedAt)
+  useEffect(() => {
+    if (loaded.value === undefined && loaded.error === undefined) return
+    const again = () => document.hidden ? timer = setTimeout(again, pauseMillis) : setRound({})
+    let timer = setTimeout(again, Math.max(pauseMillis, 4 * (performance.now() - askedAt)))
+    return () => clearTimeout(timer)
+  }, [loaded])
+  // The rows keep their places under the pointer until the user does something.
+  const response = { ...loaded, edition: useMemo(() => askedAt, [pathAfter(pages.after), edition]) }
+  const { messages = [], next, total = 0 } = loaded.value ?? {}
+  const unlisted = filter === "" && pages.after === undefined && next === null ? total - messages.length : 0
   const refresh = () => {
     pages.turn([])
     setEdition({})
   }
   const askToDelete = async () => {
     const choice = filter === "" ? { all: "true", tenant } as const : { filter, tenant }
-    const { messages, preview } = await remove(path, choice, "true")
+    const { messages: count, preview } = await remove(path, choice, "true")
     question.set({
-      words: t.many(messages),
+      words: t.many(count),
       subject: filter === "" ? subject : `${subject} · ${filter}`,
       isDangerous: true,
       run: () => remove(path, choice, "false", preview?.as_of).finally(refresh)
     })
   }
-  const deleteButton = ({ id, topic }: QueuedMessage) => (
+  const deleteButton = (message: QueuedMessage) => (
     <Action
       words={t.one}
-      subject={topic}
+      subject={message.topic}
+      manual={manual}
       isDangerous
-      run={() => remove(path, { id, tenant }, "false").finally(() => setEdition({}))}
-    />
+      run={() => remove(path, { id: message.id, tenant }, "false").finally(() => setEdition({}))}
+    >
+      <div class="wide">
+        <MessageContent of={message} />
+      </div>
+    </Action>
   )
   return (
     <>
@@ -110,6 +134,7 @@ export const Queue = ({ name, of, tenant }: Props) => {
         qosOf={(row) => row.in_flight ? `${row.qos} · ${t.inFlight}` : row.qos}
         actions={deleteButton}
       />
+      {unlisted > 0 && <footer>{t.unlisted(unlisted)}</footer>}
     </>
   )
 }

@@ -24,6 +24,11 @@ const exportToml = () => ask<ConfigExport>("config/export").then(({ toml }) => s
 const restore = ({ id, revision }: RevisionEntry) =>
   saveChange({ restore: id }, { asks: { words: t.restore, subject: t.revision(revision) } }).catch(showError)
 
+const undo = ({ id, revision }: RevisionEntry) =>
+  saveChange({ undo: id }, { asks: { words: t.undo, subject: t.revision(revision) }, undone: revision }).catch(
+    showError
+  )
+
 const Changes = () => {
   const response = useLive<Config>("config")
   const { error, value } = useLive<ConfigHistory>("config/history")
@@ -78,8 +83,13 @@ const Changes = () => {
                   <Time at={entry.time} />{" "}
                   <Text of={isCluster ? t.byOn(entry.author, entry.node) : t.by(entry.author)} />
                 </span>
-                {entry.state !== "current" && mayChange() && config?.writable && (
-                  <button onClick={() => restore(entry)}>{t.restore.verb}</button>
+                {mayChange() && config?.writable && (
+                  <div class="buttons">
+                    {entry.state !== "lost" && entry.difference.length > 0 && (
+                      <button onClick={() => undo(entry)}>{t.undo.verb}</button>
+                    )}
+                    {entry.state !== "current" && <button onClick={() => restore(entry)}>{t.restore.verb}</button>}
+                  </div>
                 )}
               </div>
               <Differences of={entry.difference} />

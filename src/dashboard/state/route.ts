@@ -22,11 +22,14 @@ export const route = new Shared(read())
 /** Asks the user, and calls `leave` if the address may change. */
 type Guard = (leave: () => void) => void
 
-let guard: Guard | undefined
+const guards = new Set<Guard>()
 let shownHash = location.hash
 
-/** A form sets a guard while it has unsaved entries. */
-export const guardRoute = (next: Guard | undefined): void => void (guard = next)
+/** A guard stands while the page has something that would be lost. Returns the function that removes it. */
+export const guardRoute = (guard: Guard): () => void => {
+  guards.add(guard)
+  return () => void guards.delete(guard)
+}
 
 const follow = (): void => {
   shownHash = location.hash
@@ -38,18 +41,19 @@ const goToHash = (hash: string): void => {
     location.hash = hash
     follow()
   }
+  const [guard] = guards
   if (guard === undefined || hash === shownHash) leave()
   else guard(leave)
 }
 
 addEventListener("hashchange", () => {
   const wanted = location.hash
-  if (guard === undefined || wanted === shownHash) return follow()
+  if (guards.size === 0 || wanted === shownHash) return follow()
   // The back button has changed the address already.
   history.pushState(null, "", shownHash)
   goToHash(wanted)
 })
-addEventListener("beforeunload", (event) => guard && event.preventDefault())
+addEventListener("beforeunload", (event) => guards.size > 0 && event.preventDefault())
 
 const hashOf = (part: string, parameters: ReadonlyArray<Array<string>>): string =>
   parameters.length === 0 ? `#${part}` : `#${part}?${new URLSearchParams([...parameters])}`

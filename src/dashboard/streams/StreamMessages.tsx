@@ -25,7 +25,7 @@ export const StreamMessages = ({ name }: { readonly name: string }) => {
   const lost = response.value?.lost ?? []
   const show = (field: Fields) => {
     pages.turn([])
-    const [since, until] = ["since", "until"].map((key) => enteredTime(field(key)))
+    const [since, until] = (["since", "until"] as const).map((key) => enteredTime(field(key), key))
     setRange({ filter: field("filter") || undefined, since, until })
   }
   return (

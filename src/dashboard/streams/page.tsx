@@ -2,7 +2,6 @@
 import { useState } from "preact/hooks"
 import type { ListedStream, StreamsList } from "../../manage/streams/api.ts"
 import { commonFilter } from "../../manage/streams/fieldTable.ts"
-import { Delayed } from "../Delayed.tsx"
 import { commandText, nameFor } from "../format/names.ts"
 import { bytesText, spanText } from "../format/numbers.ts"
 import { useDraft } from "../forms/basis.tsx"
@@ -11,7 +10,6 @@ import { Fields, MoreFields, NameField } from "../forms/Fields.tsx"
 import { AddButton, type FormProps, ListOrForm } from "../forms/ListOrForm.tsx"
 import { useEntrance } from "../listeners/useEntrance.ts"
 import { PartFigures } from "../overview/Figures.tsx"
-import { WaitingGroups } from "../queues/WaitingGroups.tsx"
 import { inPath, isOpen, login } from "../state/api.ts"
 import { download } from "../state/download.ts"
 import { useLive } from "../state/live.ts"
@@ -31,8 +29,6 @@ const usual = ["filters", "max_age", "max_bytes"]
 const Streams = () => (
   <ListOrForm kind="streams" form={StreamForm}>
     <List />
-    <Delayed />
-    <WaitingGroups />
   </ListOrForm>
 )
 

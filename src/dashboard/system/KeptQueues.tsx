@@ -43,9 +43,9 @@ const actionsFor = (queue: KeptQueue) => {
   )
 }
 
-export const KeptQueues = ({ kind }: Pick<KeptQueue, "kind">) => {
+export const KeptQueues = ({ kind }: Partial<Pick<KeptQueue, "kind">>) => {
   const response = useLive<KeptQueueList>("queues/kept")
-  const rows = response.value?.queues.filter((one) => one.kind === kind) ?? []
+  const rows = response.value?.queues.filter((one) => one.kind === (kind ?? one.kind)) ?? []
   if (rows.length === 0) return null
   return (
     <Card title={t.title} count={rows.length} command={ctl("queues", "kept")}>

@@ -22,13 +22,15 @@ const levels = ["0", "1", "2"]
 const ownId = `dashboard-${Math.random().toString(36).slice(2, 8)}`
 
 const messageOf = (field: Fields): Outgoing => {
-  if (/[#+]/.test(field("topic"))) throw new Error(t.noWildcards)
+  if (/[#+]/.test(field("topic") + field("response_topic"))) throw new Error(t.noWildcards)
   return {
     topic: field("topic"),
     payload: field("payload"),
     qos: Number(field("qos")),
     retain: field("retain") !== "",
     expirySeconds: field("expiry") === "" ? undefined : Number(field("expiry")),
+    responseTopic: field("response_topic"),
+    correlationData: field("correlation_data"),
     userProperties: field("properties").split(/\r?\n/).filter((line) => line !== "").map((line) => {
       const [name = "", ...value] = line.split("=")
       return [name, value.join("=")]
@@ -109,6 +111,8 @@ export const TestClient = () => {
               <div class="fields">
                 <Field label={t.expiry} name="expiry" type="number" />
                 <Field label={t.repeat} name="repeat" options={t.repeats} />
+                <Field label={t.responseTopic} name="response_topic" />
+                <Field label={t.correlationData} name="correlation_data" />
                 <Field label={t.properties} name="properties" type="lines" placeholder="name=value" wide />
               </div>
             </details>

@@ -21,6 +21,9 @@ export interface Outgoing {
   readonly qos: number
   readonly retain: boolean
   readonly expirySeconds: number | undefined
+  /** "" leaves these two out. */
+  readonly responseTopic: string
+  readonly correlationData: string
   readonly userProperties: Pairs
 }
 
@@ -54,10 +57,12 @@ export const connectPacket = (clientId: string, userName: string, password: stri
 
 export const publishPacket = (
   identifier: number,
-  { expirySeconds, payload, qos, retain, topic, userProperties }: Outgoing
+  { correlationData, expirySeconds, payload, qos, responseTopic, retain, topic, userProperties }: Outgoing
 ) => {
   const properties = [
     ...expirySeconds === undefined ? [] : [0x02, ...short(expirySeconds >>> 16), ...short(expirySeconds)],
+    ...responseTopic === "" ? [] : [0x08, ...string(responseTopic)],
+    ...correlationData === "" ? [] : [0x09, ...string(correlationData)],
     ...userProperties.flatMap(([name, value]) => [0x26, ...string(name), ...string(value)])
   ]
   return packet(

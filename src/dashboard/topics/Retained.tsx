@@ -1,37 +1,34 @@
-// The retained messages that match a filter. The page counts them before it deletes any.
+// The retained messages whose topics match a filter, or contain a text.
 import { useEffect, useState } from "preact/hooks"
-import type { RetainedDeleted, RetainedPage } from "../../manage/retained/api.ts"
+import type { RetainedPage } from "../../manage/retained/api.ts"
+import { hasWildcard } from "../../mqtt/Topic.ts"
 import { bytesText, spanText } from "../format/numbers.ts"
-import { mayChange, withQuery } from "../state/api.ts"
-import { change, useLive } from "../state/live.ts"
+import { login, mayChange, withQuery } from "../state/api.ts"
+import { useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"
-import { question } from "../widgets/Dialog.tsx"
-import { showError } from "../widgets/notices.tsx"
+import { Preview } from "../widgets/Payload.tsx"
 import { Pager, type Sorting, Table, usePages } from "../widgets/Table.tsx"
+import { deleteRetained, type RetainedChoice } from "./deleteRetained.ts"
 import { TopicLink } from "./TopicLink.tsx"
 
 const t = texts.retained
 const c = texts.columns
 
-const askToDelete = async (filter: string): Promise<void> => {
-  const { matching, preview }: RetainedDeleted = await (await change("DELETE", withQuery("retained", { filter })))
-    .json()
-  question.set({
-    words: t.remove(matching),
-    subject: filter,
-    isDangerous: true,
-    run: () => change("DELETE", withQuery("retained", { filter, confirm: matching, as_of: preview?.as_of }))
-  })
-}
-
 const deleteButton = ({ topic }: { readonly topic: string }) => (
-  <button onClick={() => askToDelete(topic).catch(showError)}>{t.remove(1).verb}</button>
+  <button onClick={() => deleteRetained({ filter: topic })}>{t.remove(1).verb}</button>
 )
 
-export const Retained = ({ current, filter }: { readonly filter: string; readonly current: string | undefined }) => {
+/** No topic contains a wildcard, so a text with one is a filter. */
+export const choiceOf = (text: string): RetainedChoice =>
+  text === "" || hasWildcard(text) ? { filter: text || "#" } : { search: text }
+
+export const Retained = ({ current, search }: { readonly search: string; readonly current: string | undefined }) => {
   const [sorting, setSorting] = useState<Sorting>({ sort: "topic", order: "asc" })
-  const pages = usePages(JSON.stringify([filter, sorting]))
-  const response = useLive<RetainedPage>(withQuery("retained", { filter, ...sorting, limit: 50, after: pages.after }))
+  const pages = usePages(JSON.stringify([search, sorting]))
+  const choice = choiceOf(search)
+  const response = useLive<RetainedPage>(
+    withQuery("retained", { ...choice, ...sorting, preview: "true", limit: 50, after: pages.after })
+  )
   // The ages grow even if the list stays the same.
   const [, render] = useState({})
   useEffect(() => {
@@ -44,7 +41,7 @@ export const Retained = ({ current, filter }: { readonly filter: string; readonl
       {total > 0 && (
         <div class="row bar">
           <span class="quiet">{t.matching(total)}</span>
-          {mayChange() && <button onClick={() => askToDelete(filter).catch(showError)}>{t.removeAll}</button>}
+          {mayChange() && <button onClick={() => deleteRetained(choice)}>{t.removeAll}</button>}
         </div>
       )}
       <Table
@@ -57,7 +54,15 @@ export const Retained = ({ current, filter }: { readonly filter: string; readonl
         onSort={setSorting}
         columns={[
           { title: c.topic, sort: "topic", cell: (row) => <TopicLink topic={row.topic} /> },
-          { title: c.size, kind: "number", sort: "payload_bytes", cell: (row) => bytesText(row.payload_bytes) },
+          login.value?.payloads === true && {
+            title: c.value,
+            cell: ({ preview = "" }) => (
+              <code>
+                <Preview of={preview} isCut={preview.endsWith("…")} />
+              </code>
+            )
+          },
+          { title: c.size, kind: "number minor", sort: "payload_bytes", cell: (row) => bytesText(row.payload_bytes) },
           {
             title: c.age,
             kind: "number minor",

@@ -3,13 +3,19 @@ import type { ComponentChildren } from "preact"
 import { useState } from "preact/hooks"
 import type { NewMessage, PublishedMessage } from "../../manage/messages/api.ts"
 import type { ListedStream } from "../../manage/streams/api.ts"
+import type { TopicValue } from "../../manage/topicTree/api.ts"
 import { sparkplugTopic } from "../../mqtt/sparkplug/sparkplugTopic.ts"
+import { isSystemTopic } from "../../mqtt/Topic.ts"
+import { timeText } from "../format/numbers.ts"
+import { contentOf, fromBase64 } from "../format/payload.ts"
 import { publishOptions, topicActions } from "../slots.ts"
-import { mayChange, mayUse } from "../state/api.ts"
+import { login, mayChange, mayUse } from "../state/api.ts"
 import { change } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { Check, Field, type Fields, Form } from "../widgets/Form.tsx"
-import { tell } from "../widgets/notices.tsx"
+import { InView, tell } from "../widgets/notices.tsx"
+import { Preview } from "../widgets/Payload.tsx"
+import { deleteRetained } from "./deleteRetained.ts"
 import { KeepHistory, streamOf } from "./KeepHistory.tsx"
 import { useValues, type Value } from "./useValues.ts"
 import { Values } from "./Values.tsx"
@@ -27,6 +33,7 @@ export const TopicPanel = ({ streams, topic }: Props) => {
   // A part of a Sparkplug payload cannot be decoded.
   const followed = useValues(topic, sparkplugTopic(topic) !== undefined)
   const [isPublishing, setPublishing] = useState(false)
+  const retained = followed.response.value?.retained
   const stream = streams && streamOf(streams, topic)
   const isUnkept = streams !== undefined && stream === undefined
   return (
@@ -35,13 +42,34 @@ export const TopicPanel = ({ streams, topic }: Props) => {
         <div class="row topic-actions">
           <button aria-expanded={isPublishing} onClick={() => setPublishing(!isPublishing)}>{t.publish.open}</button>
           {isUnkept && <KeepHistory topic={topic} />}
+          {retained && !isSystemTopic(topic) && (
+            <button onClick={() => deleteRetained({ filter: topic })}>{texts.retained.removeOne}</button>
+          )}
           {topicActions.fills.map((View, index) => <View key={index} topic={topic} />)}
         </div>
       )}
       {isPublishing && <PublishForm topic={topic} latest={followed.values[0]} />}
+      {retained && followed.values[0]?.payload !== retained.payload && <OlderRetained of={retained} />}
       <Values topic={topic} followed={followed} stream={stream?.name} />
-      {isUnkept && <footer>{t.noStream} {mayUse("PATCH", "config") ? t.addsStream : t.othersAddStream}</footer>}
+      {isUnkept && (
+        <footer>
+          {t.noStream} {mayUse("PATCH", "config") ? t.addsStream : t.othersAddStream(login.value?.tenant !== undefined)}
+        </footer>
+      )}
     </>
+  )
+}
+
+const OlderRetained = ({ of: { at, decoded, payload, payload_bytes } }: { readonly of: TopicValue }) => {
+  const start = fromBase64(payload)
+  const isCut = decoded?.json === undefined && start.length < payload_bytes
+  return (
+    <div class="note warn">
+      {texts.retained.differs(timeText(at))}
+      <code>
+        <Preview of={decoded?.json ?? contentOf(start, isCut).text} isCut={isCut} />
+      </code>
+    </div>
   )
 }
 
@@ -88,7 +116,7 @@ const PublishForm = ({ latest, topic }: { readonly topic: string; readonly lates
         <Check label={t.publish.retain} name="retain" />
         {publishOptions.fills.map((option, index) => <option.Fields key={index} />)}
       </Form>
-      {result}
+      {result && <InView>{result}</InView>}
     </>
   )
 }

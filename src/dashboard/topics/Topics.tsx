@@ -12,7 +12,7 @@ import { Search, Switch } from "../widgets/Form.tsx"
 import { Alert } from "../widgets/notices.tsx"
 import { onDemand } from "../widgets/onDemand.tsx"
 import { chartedFields, openTopic } from "./address.ts"
-import { Retained } from "./Retained.tsx"
+import { choiceOf, Retained } from "./Retained.tsx"
 import { TopicPanel } from "./TopicPanel.tsx"
 import { Tree } from "./Tree.tsx"
 
@@ -25,7 +25,9 @@ export const Topics = () => {
   const { error, value } = useLive<StreamsList>("streams")
   const streams = error === undefined ? value?.streams : []
   const fields = chartedFields()
-  const noPayloads = login.value?.payloads ? undefined : <p class="note">{t.noPayloads}</p>
+  const noPayloads = login.value?.payloads
+    ? undefined
+    : <p class="note">{login.value?.tenant ? t.noPayloadsOfTenant : t.noPayloads}</p>
   return (
     <>
       <Alert of={error} />
@@ -53,19 +55,17 @@ const TopicList = ({ current }: { readonly current: string | undefined }) => {
     setSearch(linked)
     setLinks(links + 1)
   }, [linked])
-  const [filter, setFilter] = useState("")
+  const choice = choiceOf(search)
   return (
     <Card
       title={texts.parts.topics}
       command={isTree
         ? ctl("topics", "tree", ...search ? [`--search=${search}`, "--loose"] : [])
-        : ctl("retained", "list", "--", filter || "#")}
+        : ctl("retained", "list", ..."filter" in choice ? ["--", choice.filter] : [`--search=${search}`])}
       tools={<Switch options={[[true, t.tree], [false, t.retained]]} chosen={isTree} choose={setTree} />}
     >
-      {isTree
-        ? <Search key={links} label={t.search} initial={search} onSearch={setSearch} />
-        : <Search key="retained" label={t.filter} initial={filter} onSearch={setFilter} />}
-      {isTree ? <Tree search={search} current={current} /> : <Retained filter={filter || "#"} current={current} />}
+      <Search key={links} label={t.search} initial={search} onSearch={setSearch} />
+      {isTree ? <Tree search={search} current={current} /> : <Retained search={search} current={current} />}
     </Card>
   )
 }

@@ -3,9 +3,9 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks"
 import type { Branch, Branches } from "../../manage/topicTree/api.ts"
 import { sparkplugTopic } from "../../mqtt/sparkplug/sparkplugTopic.ts"
-import { hasWildcard, validateTopicFilter } from "../../mqtt/Topic.ts"
+import { hasWildcard, isSystemTopic, validateTopicFilter } from "../../mqtt/Topic.ts"
 import { numberText, timeText } from "../format/numbers.ts"
-import { withQuery } from "../state/api.ts"
+import { mayUse, withQuery } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { Alert } from "../widgets/notices.tsx"
@@ -14,6 +14,7 @@ import { MissingNodes } from "../widgets/Table.tsx"
 import { Text } from "../widgets/Text.tsx"
 import { openTopic } from "./address.ts"
 import { Age } from "./Age.tsx"
+import { deleteRetained } from "./deleteRetained.ts"
 
 const t = texts.topics
 
@@ -43,6 +44,8 @@ export const Tree = ({ current, search }: { readonly search: string; readonly cu
   const loose = search === "" || hasWildcard(search) ? undefined : "true"
   const { error, value } = useLive<Branches>(withQuery("topics/tree", { search, loose }))
   const [open, setOpen] = useState(() => ancestorsOf(current ?? ""))
+  /** The branch that was opened last. */
+  const branch = open.at(-1)
   const tree = useRef<HTMLUListElement>(null)
   const toggle = (topic: string) => {
     const path = [...ancestorsOf(topic), topic]
@@ -75,6 +78,14 @@ export const Tree = ({ current, search }: { readonly search: string; readonly cu
       )}
       <footer>
         <span>{t.hint}</span>
+        {branch !== undefined && mayUse("DELETE", "retained") && !isSystemTopic(branch) && (
+          <button
+            class="link"
+            onClick={() => deleteRetained({ filter: `${branch}/#` })}
+          >
+            <Text of={texts.retained.inBranch(branch)} most={100} />
+          </button>
+        )}
       </footer>
     </>
   )
@@ -132,7 +143,7 @@ const Level = ({ parent, state }: { readonly parent: string; readonly state: Tre
 const Item = (
   { branch, name, state }: { readonly branch: Branch; readonly name: string; readonly state: TreeState }
 ) => {
-  const { children, last_at, messages_per_second, preview, retained, topic } = branch
+  const { children, last_at, messages_per_second, preview, retained, retained_preview, topic } = branch
   const isOpen = children > 0 && state.open.includes(topic)
   const firstSeen = useRef(last_at)
   const choose = () => {
@@ -161,7 +172,12 @@ const Item = (
         <code aria-hidden>
           {preview !== null && <Preview of={previewOf(topic, preview)} isCut={preview.endsWith("…")} />}
         </code>
-        {retained && <span class="count">{t.isRetained}</span>}
+        {retained && (
+          <span class="count">
+            {t.isRetained}
+            {retained_preview !== undefined && <Text of={`: ${previewOf(topic, retained_preview)}`} most={24} />}
+          </span>
+        )}
         <span class="rate quiet" aria-hidden>
           {messages_per_second > 0
             ? t.rate(numberText(messages_per_second))

@@ -8,7 +8,6 @@ export const topicTexts = {
     isRetained: "retained",
     emptyLevel: "(empty)",
     search: "Search by text or topic filter",
-    filter: "Topic filter, such as sensors/#",
     none: "No message has arrived yet.",
     noMatch: "No topic contains this text.",
     noFilterMatch: "No topic matches this filter.",
@@ -21,10 +20,15 @@ export const topicTexts = {
       `The topics of ${
         counted(count, "message")
       } are missing. They are too long, or the tree is full (http.topic_tree_memory).`,
-    noPayloads: "Viewers see payloads only with the setting http.viewer_payloads = true."
+    noPayloads: "Viewers see payloads only with the setting http.viewer_payloads = true.",
+    noPayloadsOfTenant: "Only administrators see payloads, unless the operator allows it for viewers."
   },
   retained: {
-    none: "No retained message matches this filter.",
+    none: "No retained message matches.",
+    containing: (text: string) => `topics that contain ${text}`,
+    differs: (time: string) => `The last message was not retained. New subscribers get this older one, of ${time}:`,
+    removeOne: "Delete retained message",
+    inBranch: (topic: string) => `Delete the retained messages of the branch ${topic}`,
     matching: (count: number) => counted(count, "retained message"),
     removeAll: "Delete all that match",
     remove: (count: number) => ({
@@ -46,7 +50,7 @@ export const topicTexts = {
     stored: "Download its stored messages",
     noStream: "No stream keeps the history of this topic.",
     addsStream: `"Keep history" adds one.`,
-    othersAddStream: "An administrator can add one.",
+    othersAddStream: (isOfTenant: boolean) => `${isOfTenant ? "The operator" : "An administrator"} can add one.`,
     keepHistory: "Keep history",
     wholeSparkplug: "With types, times and properties",
     noBirth: "The broker knows no birth for these aliases. They get names when the device publishes its birth again.",

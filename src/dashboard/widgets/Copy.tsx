@@ -22,11 +22,17 @@ const copy = async (text: string): Promise<void> => {
   tell(texts.page.copied)
 }
 
-/** `children` show the text in another way, such as with colours. */
-export const Command = ({ children, text }: { readonly text: string; readonly children?: ComponentChildren }) => (
-  <div class="command">
+interface CommandProps {
+  readonly text: string
+  /** They show the text in another way, such as with colours. */
+  readonly children?: ComponentChildren
+  readonly onCopy?: () => void
+}
+
+export const Command = ({ children, onCopy, text }: CommandProps) => (
+  <div class="command" onCopy={onCopy}>
     {children ?? <Code of={text} most={Infinity} lines />}
-    <button type="button" onClick={() => copy(text).catch(showError)}>{texts.page.copy}</button>
+    <button type="button" onClick={() => copy(text).then(onCopy, showError)}>{texts.page.copy}</button>
   </div>
 )
 

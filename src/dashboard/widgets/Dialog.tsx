@@ -3,6 +3,7 @@ import type { ComponentChildren } from "preact"
 import { useLayoutEffect, useRef } from "preact/hooks"
 import type { ManualSection } from "../manualSections.ts"
 import { mayChange } from "../state/api.ts"
+import { guardRoute } from "../state/route.ts"
 import { Shared, useShared } from "../state/Shared.ts"
 import { texts } from "../texts.ts"
 import { Form, type FormProps } from "./Form.tsx"
@@ -36,6 +37,16 @@ export const question = new Shared<DialogContent | undefined>(undefined)
 /** A button that opens a confirmation dialog. Viewers do not see it. */
 export const Action = (asked: DialogContent) =>
   mayChange() ? <button onClick={() => question.set(asked)}>{asked.words.verb}</button> : null
+
+/** Asks before the address changes, while there are words. The returned function lets it change at once. */
+export const useLeaveQuestion = (words: Confirmation["words"] | undefined): () => void => {
+  const remove = useRef<(() => void) | undefined>(undefined)
+  useLayoutEffect(
+    () => remove.current = words && guardRoute((run) => question.set({ words, isDangerous: true, isQuiet: true, run })),
+    [words]
+  )
+  return () => remove.current?.()
+}
 
 export const Dialog = () => {
   const asked = useShared(question)

@@ -5,7 +5,7 @@ import type { ManualSection } from "../manualSections.ts"
 import { messageOf } from "../state/api.ts"
 import { texts } from "../texts.ts"
 import { HelpLink } from "./HelpLink.tsx"
-import { Alert, Waiting } from "./notices.tsx"
+import { Alert, InView, Waiting } from "./notices.tsx"
 
 /** Returns the content of a field; "" for a box that is not checked. */
 export type Fields = (name: string) => string
@@ -49,7 +49,11 @@ export const Form = ({ cancel, cancelVerb, children, isDangerous, isDisabled, ma
         {manual !== undefined && <HelpLink to={manual} />}
       </div>
       {isBusy && <Waiting />}
-      <Alert of={error} />
+      {error !== undefined && (
+        <InView class="wide">
+          <Alert of={error} />
+        </InView>
+      )}
     </form>
   )
 }
@@ -68,15 +72,16 @@ interface FieldProps {
   /** Values and their labels. */
   readonly options?: ReadonlyArray<string> | Readonly<Record<string, string>>
   readonly onChoose?: (select: HTMLSelectElement) => void
+  readonly onText?: (text: string) => void
 }
 
-export const Field = ({ label, onChoose, options, type, wide, ...rest }: FieldProps) => {
+export const Field = ({ label, onChoose, onText, options, type, wide, ...rest }: FieldProps) => {
   const shared = { id: useId(), ...plainText, ...rest } as const
   const control = () => {
     if (type === "lines") return <textarea rows={2} {...shared} />
     if (type === "number") return <input type="number" min={0} max={0xffff_ffff} {...shared} />
     if (type === "password") return <input type="password" {...shared} />
-    if (options === undefined) return <input {...shared} />
+    if (options === undefined) return <input {...shared} onInput={(event) => onText?.(event.currentTarget.value)} />
     const pairs = Array.isArray(options) ? options.map((one) => [one, one]) : Object.entries(options)
     return (
       <select id={shared.id} name={rest.name} onChange={(event) => onChoose?.(event.currentTarget)}>

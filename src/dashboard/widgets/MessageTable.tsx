@@ -1,6 +1,7 @@
 // A table of messages with their payloads, page by page. A page may be large, so it is loaded once and is not live.
 import { useEffect, useMemo, useState } from "preact/hooks"
 import type { Missing } from "../../manage/combining.ts"
+import type { MessageProperties } from "../../manage/messages/api.ts"
 import type { DecodedPayload } from "../../manage/retained/api.ts"
 import { bytesText } from "../format/numbers.ts"
 import { contentOf, decodedContent, fromBase64 } from "../format/payload.ts"
@@ -10,7 +11,7 @@ import { clientText } from "../state/tenants.ts"
 import { texts } from "../texts.ts"
 import { Payload } from "./Payload.tsx"
 import { type Column, Pager, type Pages, Table } from "./Table.tsx"
-import { Code, Time } from "./Text.tsx"
+import { Code, Paragraph, Time } from "./Text.tsx"
 
 const c = texts.columns
 
@@ -23,6 +24,7 @@ interface ShownMessage {
   readonly qos: number
   readonly publisher: string
   readonly tenant?: string | undefined
+  readonly properties?: typeof MessageProperties.Type | undefined
 }
 
 interface MessagePage<Row> {
@@ -74,6 +76,29 @@ export const PayloadCell = (
   )
 }
 
+const maxProperties = 20
+
+/** The payload, and the properties of MQTT 5 below it. */
+export const MessageContent = ({ of }: { readonly of: ShownMessage }) => {
+  const { correlation_data: data, user_properties: own, ...others } = of.properties ?? {}
+  // The API has null for a property that the message lacks.
+  const all = [
+    ...Object.entries({ ...others, correlation_data: data && contentOf(fromBase64(data)).text }),
+    ...Array.isArray(own) ? own : Object.entries(own ?? {})
+  ].filter(([, value]) => value !== null && value !== undefined)
+  return (
+    <>
+      <PayloadCell of={of} />
+      {all.slice(0, maxProperties).map(([name, value], at) => (
+        <Paragraph key={at} class="quiet small" of={`${name}: ${value}`} most={200} />
+      ))}
+      {all.length > maxProperties && (
+        <p class="quiet small">{texts.testClient.moreProperties(all.length - maxProperties)}</p>
+      )}
+    </>
+  )
+}
+
 interface Props<Row> {
   readonly response: Fetched<MessagePage<Row>>
   readonly pages: Pages
@@ -100,7 +125,7 @@ export const MessageTable = <Row extends ShownMessage>(
         selector,
         { title: c.time, cell: (row) => <Time at={timeOf(row)} /> },
         { title: c.topic, cell: (row) => row.topic },
-        { title: texts.values.publish.payload, cell: (row) => <PayloadCell of={row} /> },
+        { title: texts.values.publish.payload, cell: (row) => <MessageContent of={row} /> },
         { title: c.qos, cell: qosOf ?? ((row) => row.qos) },
         {
           title: texts.values.publisher,

@@ -123,7 +123,7 @@ export const Pager = (
   { next, pages: { cursors, turn } }: { readonly pages: Pages; readonly next: string | null | undefined }
 ) =>
   cursors.length === 0 && !next ? null : (
-    <footer>
+    <footer data-repeats>
       <span>{texts.page.number(cursors.length + 1)}</span>
       <button type="button" disabled={cursors.length === 0} onClick={() => turn(cursors.slice(0, -1))}>
         {texts.page.previous}

@@ -1,6 +1,6 @@
 // The ways in which the page reports a state, an error or a success. Each has a word and a shape beside its colour.
 import type { ComponentChildren } from "preact"
-import { useEffect, useState } from "preact/hooks"
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks"
 import { messageOf } from "../state/api.ts"
 import { Shared, useShared } from "../state/Shared.ts"
 import { texts } from "../texts.ts"
@@ -14,6 +14,13 @@ export const Badge = ({ children, tone }: { readonly tone: Tone; readonly childr
 
 export const Alert = ({ of }: { readonly of: string | undefined }) =>
   of === undefined ? null : <Paragraph class="note bad" role="alert" of={of} />
+
+/** Scrolls the outcome of an action into view when it appears. */
+export const InView = ({ children, ...rest }: { readonly class?: string; readonly children?: ComponentChildren }) => {
+  const box = useRef<HTMLDivElement>(null)
+  useLayoutEffect(() => box.current?.scrollIntoView({ block: "nearest" }), [])
+  return <div ref={box} class={`in-view ${rest.class ?? ""}`}>{children}</div>
+}
 
 /** Counts the seconds of a request that takes long. `most` is its time limit. */
 export const Waiting = ({ most }: { readonly most?: number | undefined }) => {

@@ -42,11 +42,11 @@ export const usePlot = (make: (element: HTMLElement) => uPlot, inputs: ReadonlyA
 
 const dates = (options: Intl.DateTimeFormatOptions) => new Intl.DateTimeFormat(undefined, options)
 const [seconds, minutes] = [dates({ timeStyle: "medium" }), dates({ timeStyle: "short" })]
-const days = dates({ month: "short", day: "numeric" })
+const [days, years] = [dates({ month: "short", day: "numeric" }), dates({ year: "numeric" })]
 
 const timeLabel = (millis: number, step: number): string => {
   const isMidnight = new Date(millis).setHours(0, 0, 0, 0) === millis
-  return (isMidnight ? days : step < 60_000 ? seconds : minutes).format(millis)
+  return (step > 300 * 86_400_000 ? years : isMidnight ? days : step < 60_000 ? seconds : minutes).format(millis)
 }
 
 /** The colours and the font come from the style of `element`. */
@@ -59,12 +59,17 @@ export const plotStyle = (element: HTMLElement) => {
   return { colour, axis, timeAxis: { ...axis, values } }
 }
 
-/** The values at both ends of each line get a dot, so that a lone value is visible. */
-export const endsOfLines: uPlot.Series.Points.Filter = (plot, series, showsAll) => {
-  if (showsAll) return null
+/** Returns the indexes of the values that have at most this many neighbours on their line. */
+const withNeighbours = (plot: uPlot, series: number, most: number): Array<number> => {
   const own = Array.from(plot.data[series] ?? [], (value, index) => ({ value, index })).filter(({ value }) =>
     value !== undefined
   )
-  const has = (at: number) => typeof own[at]?.value === "number"
-  return own.filter((_, at) => has(at) && !(has(at - 1) && has(at + 1))).map(({ index }) => index)
+  const has = (at: number) => Number(typeof own[at]?.value === "number")
+  return own.filter((_, at) => has(at) && has(at - 1) + has(at + 1) <= most).map(({ index }) => index)
 }
+
+/** The values at both ends of each line get a dot, so that a lone value is visible. */
+export const endsOfLines: uPlot.Series.Points.Filter = (plot, series, showsAll) =>
+  showsAll ? null : withNeighbours(plot, series, 1)
+
+export const loneValues: uPlot.Series.Points.Filter = (plot, series) => withNeighbours(plot, series, 0)

@@ -7,11 +7,11 @@ import * as path from "node:path"
 import type { Worker } from "node:worker_threads"
 import { threads } from "../../base/platform/threads.ts"
 import { errorMessage } from "../../base/std/errors.ts"
-import { type RecordRow, type StoreFailure, storeFailure } from "../../store/Engine.ts"
+import { type StoreFailure, storeFailure } from "../../store/Engine.ts"
 import { attempt, failureOf } from "../../store/sqlite/openReader.ts"
 import { CopyRoom } from "../../store/transfer/CopyRoom.ts"
 import { pieceBytes, removeDatabase } from "./copy/backupFile.ts"
-import type { Redaction } from "./Redaction.ts"
+import { type Redact, type Redaction, respondTo } from "./Redaction.ts"
 
 export interface CopyJob {
   readonly file: string
@@ -26,15 +26,7 @@ export type CopyOrder = "hold" | "release" | "end"
 
 type Stage = "Prepared" | "Held" | "Released" | "Copied"
 
-export type CopyReport = { readonly _tag: Stage } | { readonly _tag: "Failed"; readonly message: string } | {
-  readonly _tag: "Redact"
-  readonly row: RecordRow
-}
-
-/** The response to "Redact". */
-export interface Redacted {
-  readonly value: Uint8Array | null
-}
+export type CopyReport = { readonly _tag: Stage } | { readonly _tag: "Failed"; readonly message: string } | Redact
 
 interface Piece {
   /** The size of the whole copy. */
@@ -119,9 +111,8 @@ export class LiveCopy {
   private hear(report: CopyReport): void {
     if (report._tag === "Failed") return this.finish(report.message)
     if (report._tag === "Redact") {
-      return void this.redaction?.redact(report.row)
-        .then((value) => this.thread.postMessage({ value } satisfies Redacted, []))
-        .catch((error: unknown) => this.finish(errorMessage(error)))
+      const { redaction, thread } = this
+      return void (redaction && respondTo(thread, redaction, report).catch((error) => this.finish(errorMessage(error))))
     }
     if (report._tag !== "Copied") return void Deferred.doneUnsafe(this.stages[report._tag], Effect.void)
     try {

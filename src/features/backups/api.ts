@@ -1,8 +1,8 @@
-// The endpoints for a backup of all members of a cluster. A backup has all payloads and the hashes of all passwords, so
+// The endpoints for the backups of nodes, and for one of all members of a cluster. A backup has all payloads and the hashes of all passwords, so
 // only administrators may read it. No request names a file.
 import { Schema } from "effect"
-import { HttpApiEndpoint } from "effect/http-api"
-import { alone } from "../../manage/combining.ts"
+import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { alone, everyone, gathered, merged, missing } from "../../manage/combining.ts"
 import { declared, group } from "../../manage/endpoint.ts"
 import { NotFound, Refused } from "../../manage/errors.ts"
 import { Manifest } from "./Manifest.ts"
@@ -38,6 +38,35 @@ export const StepTaken = Schema.Struct({
   others: Schema.Array(Schema.String)
 })
 
+const Schedule = Schema.Struct({
+  directory: Schema.String,
+  interval_seconds: Schema.Finite,
+  keep: Schema.Int,
+  is_running: Schema.Boolean,
+  next_at: Schema.Finite,
+  /** Why the last attempt has failed. */
+  failure: Schema.optionalKey(Schema.String),
+  /** The last 20, the newest first. The state is "unknown" if the disk has not responded. */
+  backups: Schema.Array(Schema.Struct({
+    file: Schema.String,
+    at: Schema.Finite,
+    state: Schema.Literals(["verified", "missing", "unknown"])
+  }))
+})
+
+const BackupsOfNodes = Schema.Struct({
+  nodes: Schema.Array(Schema.Struct({
+    node: Schema.String,
+    /** Why the broker cannot back up the store of this node. */
+    impossible: Schema.optionalKey(Schema.String),
+    /** Missing without `backup.directory`. */
+    schedule: Schema.optionalKey(Schedule)
+  })),
+  missing
+})
+
+export type Schedule = typeof Schedule.Type
+export type BackupsOfNodes = typeof BackupsOfNodes.Type
 export type BackupStore = typeof BackupStore.Type
 export type BackupPiece = typeof BackupPiece.Type
 export type BackupStep = typeof BackupStep.Type
@@ -48,8 +77,30 @@ const id = Schema.String
 export const BackupsApi = group("backups", {
   prefix: "/api/v1/backups",
   summary: "Backups",
-  description: "A copy of the SQLite stores of all members of the cluster, as of one moment."
+  description: "Copies of the SQLite stores of a node, or of all members of the cluster as of one moment."
 }, [
+  HttpApiEndpoint.get("list", "/", { success: BackupsOfNodes }).pipe(declared({
+    summary: "List the scheduled backups",
+    description: "Returns the schedule of each node, and its last backups.",
+    combining: merged<BackupsOfNodes>("members", (all) => ({ nodes: all.flatMap(({ nodes }) => nodes) }))
+  })),
+  HttpApiEndpoint.post("take", "/now", { error: Refused }).pipe(declared({
+    summary: "Write a scheduled backup now",
+    description:
+      "The node begins its next backup at once, and the list shows the outcome. Afterwards it keeps backup.keep of them, as always.",
+    combining: everyone("workers")
+  })),
+  HttpApiEndpoint.get("download", "/download", {
+    success: HttpApiSchema.StreamUint8Array({ contentType: "application/octet-stream" }),
+    error: Refused
+  }).pipe(declared({
+    summary: "Download a fresh backup of this node",
+    description:
+      "It lacks stored secrets, private keys, the config files and the membership. emqttd store restore takes the file.",
+    roles: ["administrator"],
+    waits: { seconds: 600, for: "the backup" },
+    combining: gathered
+  })),
   HttpApiEndpoint.post("begin", "/", { success: BackupBegun, error: Refused }).pipe(declared({
     summary: "Begin a backup of the cluster",
     description:

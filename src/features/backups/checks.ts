@@ -4,7 +4,9 @@ import { nodeName, type Parts } from "../../manage/server/NodeParts.ts"
 import { backupFailing, backupUnscheduled } from "./alerts.ts"
 import type { ScheduledBackups } from "./schedule/BackupStatus.ts"
 
-export const checks: ReadonlyArray<AlertCheck<Parts<"currentSettings" | "scheduler"> & ScheduledBackups["Service"]>> = [
+export const checks: ReadonlyArray<
+  AlertCheck<Parts<"currentSettings" | "scheduler"> & Pick<ScheduledBackups["Service"], "status">>
+> = [
   {
     kinds: [backupFailing],
     *find(node) {

@@ -11,8 +11,8 @@ import { StoreError, storeError } from "../../store/sqlite/failures.ts"
 import { beginSnapshot, holdCommits } from "../../store/sqlite/snapshots.ts"
 import { CopyRoom } from "../../store/transfer/CopyRoom.ts"
 import { copySnapshot, tidyCopy } from "./copy/copySnapshot.ts"
-import type { CopyJob, CopyOrder, CopyReport, Redacted } from "./LiveCopy.ts"
-import type { Redaction } from "./Redaction.ts"
+import type { CopyJob, CopyOrder, CopyReport } from "./LiveCopy.ts"
+import { redactionBy } from "./Redaction.ts"
 
 /** The member that leads the backup waits 2 s for the holds of the others. */
 const holdMillis = 3_000
@@ -22,18 +22,11 @@ const { file, files, redactedKinds, to }: CopyJob = workerData
 const report = (message: CopyReport): void => parentPort?.postMessage(message, [])
 
 const orders = { hold: Promise.withResolvers<CopyOrder>(), release: Promise.withResolvers<CopyOrder>() }
-let redacted = Promise.withResolvers<Redacted["value"]>()
 
-parentPort?.on("message", (order: CopyOrder | Redacted) => {
-  if (typeof order === "object") return redacted.resolve(order.value)
+parentPort?.on("message", (order: CopyOrder | object) => {
+  if (typeof order === "object") return
   for (const awaited of order === "end" ? Object.values(orders) : [orders[order]]) awaited.resolve(order)
 })
-
-const redact: Redaction["redact"] = (row) => {
-  redacted = Promise.withResolvers()
-  report({ _tag: "Redact", row })
-  return redacted.promise
-}
 
 const awaitOrder = async (order: keyof typeof orders): Promise<void> => {
   if (await orders[order].promise === "end") throw new StoreError("other", "the backup has ended")
@@ -72,7 +65,7 @@ const copy = async (): Promise<void> => {
   tidyCopy(to, file)
   if (redactedKinds === undefined) return
   const { removeSecrets } = await import("./removeSecrets.ts")
-  await removeSecrets(to, { kinds: redactedKinds, redact }, () => room.require(fs.statSync(to).size))
+  await removeSecrets(to, redactionBy(parentPort, redactedKinds), () => room.require(fs.statSync(to).size))
 }
 
 // LiveCopy.ts ends the thread after either report.

@@ -20,19 +20,10 @@ import { BackupPiece, type BackupsApi, type BackupStep, StepTaken } from "./api.
 import { LiveCopy } from "./LiveCopy.ts"
 import { manifestOf, withoutSecretFiles } from "./Manifest.ts"
 import { seriesOf } from "./schedule/BackupCatalog.ts"
+import { handlersOfNode, type NodeNeeds } from "./ofNode.ts"
 import { redactionOf } from "./Redaction.ts"
 
-type Needs = Parts<
-  | "auditLog"
-  | "builtIn"
-  | "clusteredNode"
-  | "currentSettings"
-  | "engine"
-  | "log"
-  | "nodeSettings"
-  | "recordKinds"
-  | "scheduler"
->
+type Needs = NodeNeeds & Parts<"builtIn" | "clusteredNode">
 
 export const handlers: Handlers<typeof BackupsApi, Needs> = (node) => {
   const own = new MemberBackup(node)
@@ -40,6 +31,7 @@ export const handlers: Handlers<typeof BackupsApi, Needs> = (node) => {
     ? Effect.fail(noCluster)
     : Effect.succeed(node.clusteredNode.otherNodes)
   return {
+    ...handlersOfNode(node),
     begin: Effect.fnUntraced(function* () {
       const nodes = yield* cluster
       const id = randomUUID()

@@ -7,12 +7,17 @@ import { section, setting } from "../../config/table.ts"
 
 export const backup = section({
   isLive: true,
-  isFileOnly: true,
   explanation: `
     The node backs up the SQLite stores of all its workers on a schedule, and verifies each backup
     (docs/operate/backup.md). Backups contain payloads, password hashes and secrets.`,
   fields: {
-    directory: setting("directory", "Backup directory", filePath(`a directory, or "" for none`, "output"), "")`
+    directory: setting(
+      "directory",
+      "Backup directory",
+      filePath(`a directory, or "" for none`, "output"),
+      "",
+      "fileOnly"
+    )`
       The directory for scheduled backups. Choose another disk, so that the backups survive a failure of the store's
       disk. With "", the default, the broker makes no scheduled backups.
 

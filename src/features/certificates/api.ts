@@ -32,6 +32,8 @@ export const Certificates = Schema.Struct({
   listeners: Schema.Array(ListenerCa),
   /** The listeners that get their certificate by ACME, each with one of its domains. */
   acme_listeners: Schema.Array(Schema.Struct({ name: Schema.String, host: Schema.String })),
+  /** The stored file with the CAs for clients, for a listener's setting `ca`. The first client certificate makes it. */
+  client_ca_file: Schema.optionalKey(Schema.String),
   /** The default for a new certificate: "rsa" if such a one is in use. */
   key_type: KeyType,
   /** The names and addresses of the machines of all nodes, as a proposal. */

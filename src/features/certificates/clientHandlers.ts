@@ -11,7 +11,7 @@ import { listCas } from "../../broker/listener/certificates/listCas.ts"
 import { newKey } from "../../broker/listener/certificates/makeCertificate.ts"
 import { isSerial, newSerial } from "../../broker/listener/certificates/newSerial.ts"
 import { keyTypes } from "../../config/sections/acme.ts"
-import { parseName, qualifiedUserName, tenantNameOf } from "../../config/tenantNames.ts"
+import { parseName, qualifiedUserName, tenantNameIn, tenantNameOf } from "../../config/tenantNames.ts"
 import { awaitReplicas } from "../../manage/cluster/awaitReplicas.ts"
 import { Invalid, noTenant, NotFound, refuse } from "../../manage/errors.ts"
 import { stopOnAllNodes } from "../../manage/leaks/stopStolen.ts"
@@ -23,6 +23,7 @@ import { harmlessLimit } from "../../metrics/generalAlerts.ts"
 import type { CertificatesApi, ClientCertificatesPage, ClientSelection, ListedClientCertificate } from "./api.ts"
 import { isOld, issuersAmong, needsSuccessor } from "./caUse.ts"
 import { certificatesInUse, storeUploads } from "./inUse.ts"
+import { requiringSettings } from "./requiringSettings.ts"
 
 type Needs = Parts<
   | "auditLog"
@@ -84,7 +85,9 @@ export const clientHandlers = (node: Needs): ClientHandlers => {
       const name = parseName(payload.name, payload.tenant).short
       yield* requireWritable(node)
       if (!isClientName(name)) {
-        return yield* new Invalid({ message: `name: expected ${clientNameRule}` })
+        const tenant = payload.tenant === undefined ? tenantNameIn(name) : undefined
+        const advice = tenant ? `. For a client of the tenant ${tenant}, name the tenant: --tenant ${tenant}` : ""
+        return yield* new Invalid({ message: `name: expected ${clientNameRule}${advice}` })
       }
       if (days < 1 || days > maxDays) return yield* new Invalid({ message: `days: expected 1 to ${maxDays}` })
       if (!isSerial(serial)) {
@@ -196,13 +199,12 @@ const commandsFor = Effect.fnUntraced(
   function* (node: Parts<"builtIn" | "currentSettings">, name: string, caFile: string) {
     const all = (yield* certificatesInUse(node)).filter(({ isHttp, listener }) => !isHttp && listener.type === "tls")
     const chosen = all.find(({ listener }) => listener.clientCertificate !== "off") ?? all[0]
-    const table = `listeners.${chosen?.listener.name ?? "tls"}`
-    const settings = [`ca=${caFile}`, "client_certificate=required", "authentication=certificate"]
+    const settings = Object.entries(requiringSettings(chosen?.listener.name ?? "tls", caFile))
     const server = `-h ${chosen?.host ?? "localhost"} -p ${chosen?.listener.port ?? 8883}`
     const trust = chosen !== undefined && chosen.ca === undefined ? "--capath /etc/ssl/certs" : "--cafile emqttd-ca.crt"
     return {
       listener: chosen?.listener.name ?? null,
-      listener_command: `emqttd ctl config set ${settings.map((one) => `${table}.${one}`).join(" ")}`,
+      listener_command: `emqttd ctl config set ${settings.map((pair) => pair.join("=")).join(" ")}`,
       client_command: `mosquitto_pub ${server} ${trust} --cert ${name}.crt --key ${name}.key -q 1 -t test -m hello`
     }
   }

@@ -1,7 +1,7 @@
 // Makes certificates for listeners, and shows the CAs that have signed those in use.
 import { Clock, Effect } from "effect"
 import { rotationsIn, withRotations } from "../../access/certificates/rotations.ts"
-import { isCaName } from "../../access/uploads/Upload.ts"
+import { isCaName, trustedName } from "../../access/uploads/Upload.ts"
 import { hostWarnings, ownHosts, readHosts } from "../../broker/listener/certificates/hostNames.ts"
 import {
   expiredCaError,
@@ -60,7 +60,17 @@ export const handlers: Handlers<typeof CertificatesApi, Needs> = (node) => {
         ? undefined
         : findCa(uploads.all(), "ecdsa") ?? findCa(uploads.all(), "rsa")
       const authority = bundleOf(listeners) ?? (next === undefined ? null : withNext(next))
-      return { authority, listeners, acme_listeners, key_type: usualType, hosts: ownHosts() }
+      // Each of these files has the CAs of all earlier ones.
+      const client_ca_file = uploads.all().filter(({ name }) => name.startsWith(`${trustedName}-`))
+        .toSorted((one, other) => other.text.length - one.text.length)[0]?.name
+      return {
+        authority,
+        listeners,
+        acme_listeners,
+        ...client_ca_file && { client_ca_file },
+        key_type: usualType,
+        hosts: ownHosts()
+      }
     }),
     create: Effect.fnUntraced(function* ({ payload }) {
       yield* requireWritable(node)

@@ -368,7 +368,7 @@ export class Devices {
   onRefused(claimedId: string, info: EventInfo): void {
     const { cause, peer = "", reason = "", userName = "" } = info
     const ofUser = this.labels.hasKey(claimedId) ? undefined : this.labelOfUser(userName)
-    const text = cause === undefined ? reason : `${reason} (${cause.replaceAll("_", " ")})`
+    const text = cause === undefined || cause === "paused" ? reason : `${reason} (${cause.replaceAll("_", " ")})`
     for (const clientId of [claimedId, ofUser ?? ""].filter(isDeviceId)) {
       const login = { clientId, userName, address: withoutPort(peer), reason: text, cause: causeOfRefusal(info) }
       if (!this.noteRefusal(login)) this.peers.value?.passOn(login)

@@ -103,6 +103,19 @@ export type DevicesQuery = typeof DevicesQuery.Type
 export type ExportQuery = typeof ExportQuery.Type
 export type LabelChange = typeof LabelChange.Type
 
+const Newcomers = Schema.Struct({
+  /** The latest come first. */
+  clients: Schema.Array(Schema.Struct({
+    /** "" if the client has sent none. */
+    client_id: Schema.String,
+    address: Schema.String,
+    reason: Schema.String,
+    refused_at: Schema.Finite
+  })),
+  missing
+})
+export type Newcomers = typeof Newcomers.Type
+
 const params = { clientId: Schema.String }
 
 export const DevicesApi = group("devices", {
@@ -118,6 +131,14 @@ export const DevicesApi = group("devices", {
       forTenants: "Only the tenant's devices.",
       combining: mergedPages
     })),
+  HttpApiEndpoint.get("newcomers", "/status/newcomers", { success: Newcomers }).pipe(declared({
+    summary: "List the refused clients that have not logged in yet",
+    description:
+      "They are no devices, because anybody can claim a client id. Each node names the last 50 of five minutes, one for each address and user name. Only private addresses count, and those from which a client has logged in.",
+    combining: merged<Newcomers>("members", (all) => ({
+      clients: all.flatMap(({ clients }) => clients).sort((one, other) => other.refused_at - one.refused_at)
+    }))
+  })),
   HttpApiEndpoint.get("counts", "/status/counts", {
     query: {
       ...tenantQuery,

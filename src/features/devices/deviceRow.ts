@@ -4,7 +4,7 @@ import type { Parts } from "../../manage/server/NodeParts.ts"
 import type { DeviceRow } from "./api.ts"
 import type { Device } from "./Device.ts"
 import { devicesOn } from "./DevicesService.ts"
-import { causes } from "./state/causes.ts"
+import { adviceOf, causes } from "./state/causes.ts"
 
 export const deviceRow = (node: Parts<"extensions" | "scheduler">, device: Device, scope = wholeBroker): DeviceRow => {
   const { clock, now } = node.scheduler
@@ -22,7 +22,7 @@ export const deviceRow = (node: Parts<"extensions" | "scheduler">, device: Devic
     status_since: time(since),
     cause: cause ?? null,
     cause_text: cause === undefined ? null : causes[cause].text,
-    advice: cause === undefined ? null : causes[cause].advice,
+    advice: cause === undefined ? null : adviceOf(cause, scope.isConfined),
     tags: label?.tags ?? [],
     note: label?.note ?? "",
     last_seen_at: time(device.lastSeenAt),

@@ -4,6 +4,7 @@ import { HttpServerResponse } from "effect/http"
 import { until } from "../../base/otp/until.ts"
 import { searchFor } from "../../base/std/text.ts"
 import { shownClient, shownId, tenantOfSession } from "../../config/sessionIds.ts"
+import { withoutToken } from "../../manage/clients/checks.ts"
 import { Invalid } from "../../manage/errors.ts"
 import { type Scope, scopeOf } from "../../manage/Scope.ts"
 import { commitChange, type Handlers, orNotFound, requireWritable } from "../../manage/server/Handlers.ts"
@@ -12,6 +13,7 @@ import { type Parts, runInSlices } from "../../manage/server/NodeParts.ts"
 import { askMembers } from "../../manage/server/OtherNodes.ts"
 import { type Listing, makePage, pageResponse } from "../../manage/server/pageResponse.ts"
 import { shareCheck } from "../../manage/server/shareCheck.ts"
+import { describeRefusal } from "../../metrics/describeEvent.ts"
 import { callerIsTold } from "../../metrics/generalAlerts.ts"
 import type { DeviceRow, DevicesApi, DevicesPage, DevicesQuery, ExportQuery, LabelChange } from "./api.ts"
 import { Device } from "./Device.ts"
@@ -34,8 +36,11 @@ type Needs = Parts<
   | "extensions"
   | "journal"
   | "log"
+  | "recorders"
   | "scheduler"
 >
+
+const maxNewcomers = 50
 
 export const handlers: Handlers<typeof DevicesApi, Needs> = (node) => ({
   list: Effect.fnUntraced(function* ({ query }) {
@@ -46,6 +51,21 @@ export const handlers: Handlers<typeof DevicesApi, Needs> = (node) => ({
       rowOf: (device) => ({ toJSON: () => deviceRow(node, device, scope) })
     }))
   }),
+  newcomers: () =>
+    Effect.sync(() => {
+      const { clock, now } = node.scheduler
+      const refused = node.recorders.troubles.lockouts.newcomers(now)
+        .filter(({ clientId }) => devicesOn(node).find(clientId)?.isRefused !== true)
+        .toSorted((one, other) => other.lastAt - one.lastAt)
+      return {
+        clients: refused.slice(0, maxNewcomers).map(({ address, clientId, info, lastAt }) => ({
+          client_id: shownClient(clientId),
+          address,
+          reason: describeRefusal(withoutToken(info)),
+          refused_at: clock.toSystemTime(lastAt)
+        }))
+      }
+    }),
   counts: Effect.fnUntraced(function* ({ query }) {
     const { entries, matches } = listing(node, yield* scopeOf(node, query), query)
     const devices = devicesOn(node)

@@ -93,9 +93,15 @@ export const failingWriter = (message: string): Writer => {
   return { write: () => failure, check: failure }
 }
 
+/** A finding that does not show whether the target would take a result. */
+export interface DoubtfulFinding {
+  readonly text: string
+  readonly advice: string
+}
+
 export interface Sink {
   /** Reaches the target without writing a result. Returns the finding in words. */
-  readonly probe: Effect.Effect<string, SinkFailed>
+  readonly probe: Effect.Effect<string | DoubtfulFinding, SinkFailed>
   /** The template "" stands for the default of this type. A dry run has no `statement`. */
   readonly writer: (template: string, statement?: Statement) => Parsed<Writer>
   /** Only SQL databases have it. Runs a statement without parameters. */

@@ -39,3 +39,4 @@ export {
   valueAt
 } from "./template.ts"
 export { MessageRulesService } from "./MessageRulesService.ts"
+export { maxPoolSize } from "./settings/sinkType.ts"

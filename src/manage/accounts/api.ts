@@ -59,6 +59,16 @@ export const AccountsApi = group("accounts", {
       combining: alone
     })
   ),
+  HttpApiEndpoint.put("role", "/:name/role", {
+    params: changeByName.params,
+    payload: Schema.Struct({ role: Schema.Literals(accountRoles) }),
+    ...previewedChange
+  }).pipe(declared({
+    summary: "Change the role of an account",
+    description: `The logins of the account get the role at once. Its API keys keep theirs. ${aboutPreview}`,
+    forTenants: "Only the tenant's accounts.",
+    combining: alone
+  })),
   HttpApiEndpoint.put("ownPassword", "/password", {
     payload: Schema.Struct({ present_password: Schema.String, password: Schema.String }),
     error: Refused

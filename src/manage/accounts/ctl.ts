@@ -1,6 +1,6 @@
 // `emqttd ctl accounts`. A password is never printed.
 import { Console, Effect } from "effect"
-import { Command, Flag } from "effect/cli"
+import { Argument, Command, Flag } from "effect/cli"
 import { accountRoles } from "../../access/accounts/accountRoles.ts"
 import { counted } from "../../base/std/text.ts"
 import { askLine } from "../../base/terminal/askLine.ts"
@@ -58,6 +58,22 @@ const password = Command.make("password", { name }, ({ name }) =>
     Command.withShortDescription("Set a new password, also for a forgotten one")
   )
 
+const role = Command.make("role", {
+  name,
+  role: Argument.Literals("role", accountRoles).pipe(Argument.withDescription("administrator or viewer")),
+  ...previewFlags
+}, ({ name, role, ...flags }) =>
+  Effect.gen(function* () {
+    const done = yield* previewAndChange(
+      flags,
+      (query) =>
+        ask((api) => previewIn(api.accounts.role({ params: { name }, payload: { role }, query, ...withResponse })))
+    )
+    if (done !== undefined) {
+      yield* print({ changed: name, role, ...done }, () => [`${plain(name)}: ${role}`, ...costLines(done)])
+    }
+  })).pipe(Command.withDescription("Change the role of an account"))
+
 /** A tenant's administrator may leave the tenant out of the name, and the creator of a key always has it. */
 const keysOf = Effect.fnUntraced(function* (given: string) {
   const { accounts } = yield* ask((api) => api.accounts.list({ query: { search: given, limit: 1_000 } }))
@@ -98,6 +114,6 @@ const remove = Command.make("delete", {
 
 export const accountsCommand = Command.make("accounts").pipe(
   Command.withDescription("Manage the accounts with which people log in to the dashboard"),
-  Command.withSubcommands([list, add, password, remove]),
+  Command.withSubcommands([list, add, password, role, remove]),
   inHelp("Access", 4)
 )

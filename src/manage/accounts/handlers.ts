@@ -12,7 +12,7 @@ import { callerIsTold } from "../../metrics/generalAlerts.ts"
 import { awaitReplicas } from "../cluster/awaitReplicas.ts"
 import { asRefused, refuse, Refused } from "../errors.ts"
 import { removeKeysOf } from "../keys/creators.ts"
-import { lockOutsOfAccount } from "../preview/lockOuts.ts"
+import { lockOutsOfAccount, lockOutsOfRole } from "../preview/lockOuts.ts"
 import { previewOf } from "../preview/Preview.ts"
 import { previewed } from "../preview/previewChange.ts"
 import { CurrentPrincipal } from "../Principal.ts"
@@ -108,6 +108,18 @@ export const handlers: Handlers<typeof AccountsApi, Needs> = (node) => {
       const account = yield* find(name)
       const { batch } = accounts.put({ ...account, passwordHash })
       yield* commit("account has a new password", { account: account.name }, batch)
+    }),
+    role: Effect.fnUntraced(function* ({ params, payload: { role }, query }) {
+      yield* requireWritable(node)
+      const account = yield* find(params.name)
+      const lock_outs = role === account.role ? [] : lockOutsOfRole(node, yield* CurrentPrincipal, account)
+      return yield* previewed(
+        query,
+        previewOf([], { lock_outs }),
+        Effect.suspend(() =>
+          commit("account has a new role", { account: account.name, role }, accounts.put({ ...account, role }).batch)
+        )
+      )
     }),
     ownPassword: Effect.fnUntraced(function* ({ payload }) {
       const { name: principal, role, subject: { address = "" } } = yield* CurrentPrincipal

@@ -108,6 +108,16 @@ export class Lockouts {
     return this.found.has(`${address} id ${clientId}`) || this.found.has(`${address} id `)
   }
 
+  /** Returns the last refusal for each address and user name, of the clients that have not logged in from there. */
+  newcomers(now: number): ReadonlyArray<Refused> {
+    const all = [...this.refused.values()].filter((one) =>
+      !one.isKnown && !this.isOver(one, now) && !this.isConnected(one)
+    )
+    const byLogin = withoutDoubles(all).toSorted((one, other) => one.lastAt - other.lastAt)
+      .map((one) => [`${one.address} ${one.info.userName ?? ""}`, one] as const)
+    return [...new Map(byLogin).values()]
+  }
+
   /** Returns the clients that are locked out at present, by their last attempts. */
   lockedOut(now: number): ReadonlyArray<Refused> {
     const trying: Array<Refused> = []

@@ -28,7 +28,7 @@ const maxOtherReasons = 3
 const someNames = (names: ReadonlyArray<string>): string => someOf(names.map((name) => truncated(name, 64)))
 
 /** Some devices send a token as their user name. A name is none if its user has a password. */
-const withoutToken = (info: EventInfo): EventInfo => {
+export const withoutToken = (info: EventInfo): EventInfo => {
   const { cause, userName = "" } = info
   const isName = userName.length < shortestToken || cause === "wrong_password"
   return isName ? info : { ...info, userName: truncated(userName, 4) }

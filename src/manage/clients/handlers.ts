@@ -246,6 +246,7 @@ const detailsOf = (
       on_disk: outgoing?.onDisk.messages ?? stored,
       ...withheld > 0 && { withheld },
       messages: [outgoing?.withheld?.inMemory, outgoing?.queue].flatMap((list) => list?.first(messagesShown) ?? [])
+        .filter(({ message }) => !message.isExpired(clock.now()))
         .slice(0, messagesShown).map(({ message }) => waiting(scope, message, clock))
     },
     in_flight: {

@@ -115,7 +115,7 @@ const unset = Command.make("unset", {
     Argument.atLeast(1)
   ),
   ...changeFlags
-}, changeSettings).pipe(
+}, (change) => changeSettings(change)).pipe(
   Command.withDescription("Remove stored settings, so that their defaults apply"),
   Command.withExamples([{ command: "emqttd ctl config unset bridges.cloud", description: "Remove a bridge" }])
 )
@@ -123,7 +123,9 @@ const unset = Command.make("unset", {
 const restore = Command.make("restore", {
   restore: namedArgument("revision", "The number or the id of a revision in the history"),
   ...changeFlags
-}, changeSettings).pipe(Command.withDescription("Make a new revision with the settings of an earlier one"))
+}, (change) => changeSettings(change)).pipe(
+  Command.withDescription("Make a new revision with the settings of an earlier one")
+)
 
 const configLines = ({ missing = [], nodes, read_only_because, revision, stored }: Config): ReadonlyArray<string> => [
   `revision ${revision}`,

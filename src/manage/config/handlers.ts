@@ -1,6 +1,7 @@
 // Shows, describes, exports and changes the stored settings.
 import { Effect, Record, Result, Schema } from "effect"
 import { HttpServerResponse } from "effect/http"
+import { isAbsolute, relative } from "node:path"
 import { ascending } from "../../base/std/collections.ts"
 import { type Catalog, catalogOf } from "../../config/Catalog.ts"
 import { commonTasks } from "../../config/settingsByTask.ts"
@@ -159,13 +160,20 @@ export const exportToml = (base: LoadedSettings, { number, values }: Revision): 
   ].join("\n").trimEnd() + "\n"
 }
 
-/** A stored path begins in the folder `files` of the data directory. A path in a settings file does not. */
+/**
+ * A stored path begins in the folder `files` of the data directory. A path in a settings file does not. It stays
+ * relative if that of the data directory is, so that both can move together.
+ */
 const wholePaths = (base: LoadedSettings, values: StoredValues): Tree => {
   const loaded = withStored(base, values)
   if (Result.isFailure(loaded)) return {}
   const tree = settingsTree(loaded.success.settings)
+  const { dataDir } = base.settings.node
+  const asWritten = (file: string) => isAbsolute(file) && !isAbsolute(dataDir) ? relative(".", file) : file
   return assignmentSource([...valuesInEffect(base, values).keys()].flatMap((key) => {
     const [use, path] = [settingAt(catalogOf(base.settings), key)?.codec.use, key.split(".")]
-    return use !== undefined && "mapPaths" in use ? [{ path, value: valueAt(tree, path), origin: "" }] : []
+    return use !== undefined && "mapPaths" in use
+      ? [{ path, value: use.mapPaths(valueAt(tree, path), asWritten), origin: "" }]
+      : []
   })).tree
 }

@@ -8,7 +8,7 @@ import { isLarge } from "../../access/uploads/Uploads.ts"
 import { decodeKey } from "../../base/platform/decodePem.ts"
 import { describeCertificate } from "../../base/platform/outbound/dialTls.ts"
 import { hasPrivateKey } from "../../base/platform/pem.ts"
-import { ascending } from "../../base/std/collections.ts"
+import { naturally } from "../../base/std/collections.ts"
 import { InputError } from "../../base/std/InputError.ts"
 import { acmeAccount, renewedCertificate, servedCertificate } from "../../broker/listener/renewedCertificates.ts"
 import { isSchemaName } from "../../config/guard/filesFolder.ts"
@@ -42,7 +42,7 @@ export const handlers: Handlers<typeof FilesApi, NodeParts> = (node) => {
       runInSlices(node, function* () {
         const usersOf = usersIn(node)
         const files: Array<ListedFile> = []
-        for (const upload of uploads.all().toSorted((one, other) => ascending(one.name, other.name))) {
+        for (const upload of uploads.all().toSorted((one, other) => naturally(one.name, other.name))) {
           files.push(listedFile(upload, usersOf(upload.name)))
           yield upload.text.length
         }

@@ -66,5 +66,12 @@ export const rowsIn = (
     if (!scope.isConfined) return alertRow(node, alert)
     if (shownSubject(subject) !== shownClient(clientId)) return []
     const { tenant: _, ...row } = alertRow(node, alert)
-    return { ...row, subject: shownId(clientId), acknowledged_by: row.acknowledged_by && "the operator" }
+    const { adviceForTenant = String } = alert.kind
+    return {
+      ...row,
+      subject: shownId(clientId),
+      advice: adviceForTenant(row.advice),
+      ...row.affected && { affected: row.affected.map((one) => ({ ...one, advice: adviceForTenant(one.advice) })) },
+      acknowledged_by: row.acknowledged_by && "the operator"
+    }
   })

@@ -2,7 +2,7 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { sumOf } from "../../base/std/collections.ts"
-import { type All, everyone, merged } from "../combining.ts"
+import { type All, everyone, merged, missing } from "../combining.ts"
 import { changeByName, declared, group } from "../endpoint.ts"
 
 export const ListenerStatus = Schema.Struct({
@@ -28,6 +28,12 @@ export const combinedListeners = (all: All<ReadonlyArray<ListenerStatus>>): Read
     }
   })
 
+const ListenerFailures = Schema.Struct({
+  failures: Schema.Array(Schema.Struct({ listener: Schema.String, node: Schema.String, reason: Schema.String })),
+  missing
+})
+export type ListenerFailures = typeof ListenerFailures.Type
+
 export const ListenersApi = group("listeners", {
   prefix: "/api/v1/listeners",
   summary: "Listeners",
@@ -37,6 +43,11 @@ export const ListenersApi = group("listeners", {
     summary: "List the MQTT listeners",
     description: "Returns address, state and number of clients of each listener.",
     combining: merged("workers", combinedListeners, { addsMissing: false })
+  })),
+  HttpApiEndpoint.get("failures", "/failures", { success: ListenerFailures }).pipe(declared({
+    summary: "List the listeners that have failed",
+    description: "Returns each listener that a node could not open or change, with the node and the reason.",
+    combining: merged<ListenerFailures>("members", (all) => ({ failures: all.flatMap(({ failures }) => failures) }))
   })),
   HttpApiEndpoint.post("start", "/:name/start", changeByName).pipe(declared({
     summary: "Open a listener",

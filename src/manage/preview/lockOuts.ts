@@ -20,18 +20,32 @@ export const lockOutsOfBan = (principal: Principal, ban: Ban): ReadonlyArray<str
     : [`locks you out: the ban covers your own requests. ${wayBack("bans remove", principal)}`]
 }
 
+const isLastAdministrator = ({ builtIn: { accounts } }: Parts<"builtIn">, { name, role, tenant }: Account): boolean =>
+  role === "administrator" &&
+  ![...accounts.all()].some((one) => one.name !== name && one.role === role && one.tenant === tenant)
+
+const noAdministrator = "no administrator can log in to the dashboard with a password any more"
+
 export const lockOutsOfAccount = (
-  { builtIn: { accounts } }: Parts<"builtIn">,
+  node: Parts<"builtIn">,
   principal: Principal,
-  { name, role, tenant }: Account
+  account: Account
 ): ReadonlyArray<string> => {
-  const isLast = role === "administrator" &&
-    ![...accounts.all()].some((one) => one.name !== name && one.role === role && one.tenant === tenant)
-  if (isLast) {
-    const effect = "no administrator can log in to the dashboard with a password any more"
-    return [`deletes the last account of an administrator: ${effect}. ${wayBack("accounts add", principal)}`]
+  if (isLastAdministrator(node, account)) {
+    return [`deletes the last account of an administrator: ${noAdministrator}. ${wayBack("accounts add", principal)}`]
   }
-  return principal.name === `account ${name}` ? ["locks you out: you are logged in with this account"] : []
+  return principal.name === `account ${account.name}` ? ["locks you out: you are logged in with this account"] : []
+}
+
+/** The account gets the other role. */
+export const lockOutsOfRole = (
+  node: Parts<"builtIn">,
+  principal: Principal,
+  account: Account
+): ReadonlyArray<string> => {
+  const way = wayBack("accounts role", principal)
+  if (isLastAdministrator(node, account)) return [`demotes the last administrator: ${noAdministrator}. ${way}`]
+  return principal.name === `account ${account.name}` ? [`makes you a viewer, who cannot undo this. ${way}`] : []
 }
 
 export const lockOutsOfKey = (principal: Principal, name: string): ReadonlyArray<string> =>

@@ -1,6 +1,7 @@
 // Counts the data of this node that other settings or quotas would delete. It reads only figures that are in memory.
 // docs/reference/configuration.md lists the settings that can delete.
 import { Effect } from "effect"
+import { isDeepStrictEqual } from "node:util"
 import { inSlices, type Work } from "../../base/otp/inSlices.ts"
 import { getOrInsert, sumOf } from "../../base/std/collections.ts"
 import { formatDuration } from "../../base/std/Quantity.ts"
@@ -16,6 +17,7 @@ import { historyLosses } from "../../broker/stream/historyLosses.ts"
 import type { Stream } from "../../broker/stream/Stream.ts"
 import { streamsOfTenant } from "../../broker/stream/StreamDirectory.ts"
 import { leastCapacity } from "../../config/sections/queue.ts"
+import { retainedFor } from "../../config/sections/retain.ts"
 import { generationOf } from "../../config/sessionIds.ts"
 import type { Settings, StreamSettings } from "../../config/Settings.ts"
 import { zonedSettings } from "../../config/zonedSettings.ts"
@@ -211,13 +213,18 @@ function* ofLatestOnly({ currentSettings, groups, sessions }: SettingsHost, next
 
 function* ofRetained(host: SettingsHost, { retain }: Settings): Work<ReadonlyArray<Cost>> {
   const { currentSettings, retainer, scheduler } = host
-  if (retain.expiryMillis >= currentSettings.retain.expiryMillis) return []
+  const before = currentSettings.retain
+  if (retain.expiryMillis >= before.expiryMillis && isDeepStrictEqual(retain.expiryByTopic, before.expiryByTopic)) {
+    return []
+  }
   let count = 0
   for (const topic of retainer.topics()) {
     const message = retainer.get(topic)
-    if (message?.expiresAt === 0 && message.receivedAt + retain.expiryMillis <= scheduler.now) count++
+    const millis = retainedFor(retain, topic)
+    const isShorter = millis < retainedFor(before, topic)
+    if (isShorter && message?.expiresAt === 0 && message.receivedAt + millis <= scheduler.now) count++
     yield 1
   }
-  const detail = "that are older than the new retain.expiry, at the next restart"
+  const detail = "that are older than their new expiry, at the next restart"
   return [{ effect: "may_delete", of: "retained_messages", count, detail }]
 }

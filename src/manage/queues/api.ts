@@ -12,7 +12,7 @@ import { jointPreview } from "../preview/Preview.ts"
 import { shownPayloadFields } from "../retained/api.ts"
 
 export const QueuedMessage = Schema.Struct({
-  /** It is valid until the node restarts, or the message moves to another queue. */
+  /** It is valid until the message moves to another queue or node. */
   id: Schema.String,
   topic: Schema.String,
   qos: Schema.Int,

@@ -147,9 +147,11 @@ const show = Effect.fnUntraced(
     let bytes = 0
     const take = (subQueue: Outgoing, found: ReadonlyArray<WaitingMessage>) => {
       for (const [index, one] of found.entries()) {
-        if (!isMatch(one) || isHidden(one.message.topic)) continue
+        // A queue drops an expired message only when its turn comes.
+        const isExpired = !one.isInFlight && one.message.isExpired(node.scheduler.now)
+        if (isExpired || !isMatch(one) || isHidden(one.message.topic)) continue
         if (messages.length >= limit || bytes >= pageBytes) return index
-        messages.push(rowOf(node.services, queue.scope, subQueue, one))
+        messages.push(rowOf(node, queue.scope, subQueue, one))
         bytes += one.message.end - one.message.start
       }
       return undefined
@@ -192,12 +194,14 @@ const remove = Effect.fnUntraced(
       )
     )
     const { mark, preview } = yield* deletionOf(node, query, [node.services.scheduler.refresh(), ...ends])
-    const from = id === undefined || after !== undefined ? yield* cursorOf(node, queue, after) : cursorBefore(id)
+    const from = id === undefined || after !== undefined
+      ? yield* cursorOf(node, queue, after)
+      : yield* queue.inTurn((subQueues) => cursorBefore(node, subQueues, id))
     const isChange = dry_run === "false"
     const counts = { messages: 0, in_flight: 0 }
     let hasLooked = false
     const take = (subQueue: Outgoing, found: ReadonlyArray<WaitingMessage>) => {
-      const selected = found.filter(id === undefined ? isMatch : (one) => idOf(subQueue, one) === id)
+      const selected = found.filter(id === undefined ? isMatch : (one) => idOf(node, subQueue, one) === id)
         .filter((one) => !isReserved(one.message.topic) && wasThereAt(mark, subQueue, one))
       const deleted = selected.filter((one) => isDeletable(subQueue, one))
       counts.messages += deleted.length
@@ -241,13 +245,13 @@ const remove = Effect.fnUntraced(
 )
 
 const rowOf = (
-  node: Parts<"publish" | "scheduler">,
+  node: Parts<"currentSettings" | "services">,
   scope: Scope,
   subQueue: Outgoing,
   one: WaitingMessage
 ): QueuedMessage => ({
-  id: idOf(subQueue, one),
+  id: idOf(node, subQueue, one),
   qos: one.qos,
   in_flight: one.isInFlight,
-  ...shownMessage(node, scope, one.message)
+  ...shownMessage(node.services, scope, one.message)
 })

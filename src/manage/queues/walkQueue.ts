@@ -4,6 +4,7 @@ import { Effect } from "effect"
 import { Buffer } from "node:buffer"
 import { randomBytes } from "node:crypto"
 import { readRoundedJson } from "../../base/platform/json/readJson.ts"
+import { fnv1a } from "../../base/std/hash.ts"
 import type { Outgoing } from "../../broker/session/outgoing/Outgoing.ts"
 import { type Position, type WaitingMessage, waitingMessages } from "../../broker/session/outgoing/waitingMessages.ts"
 import { hasMore } from "../../store/Engine.ts"
@@ -28,7 +29,7 @@ export interface Cursor extends Position {
 
 export const start: Cursor = { subQueue: 0, stored: 0, memory: 0, until: 0 }
 
-/** Ids and cursors count only in the process that has made them. */
+/** Cursors, and the ids of messages that are not stored, count only in the process that has made them. */
 const epoch = randomBytes(4).toString("hex")
 const subQueueNumbers = new WeakMap<Outgoing, number>()
 let lastSubQueue = 0
@@ -38,20 +39,30 @@ const numberOf = (subQueue: Outgoing): number => {
   return subQueueNumbers.get(subQueue) ?? lastSubQueue
 }
 
-export const idOf = (subQueue: Outgoing, { kind, number }: WaitingMessage): string =>
-  `${epoch}-${numberOf(subQueue)}-${kind[0]}${number.toString(36)}`
+type Named = Parts<"currentSettings" | "services">
 
-/** Returns the position just before this message. Null if this process has not made the id. */
-export const cursorBefore = (id: string): Cursor | null => {
-  const [, made, subQueue, kind, digits = ""] = /^(\w+)-(\d{1,15})-([sm])([\da-z]{1,10})$/.exec(id) ?? []
-  if (made !== epoch) return null
-  const number = parseInt(digits, 36)
+/** Names a stored sub-queue among those of all nodes, also after a restart. */
+const storedName = (node: Named, { durable }: Outgoing): string =>
+  `${(fnv1a(nodeName(node)) >>> 0).toString(36)}-${durable?.number}`
+
+/** A later session may get the same numbers, so the id of a stored message also has its time. */
+export const idOf = (node: Named, subQueue: Outgoing, { kind, message, number }: WaitingMessage): string =>
+  kind === "stored"
+    ? `${storedName(node, subQueue)}-s${number.toString(36)}-${Math.floor(message.receivedAt).toString(36)}`
+    : `${epoch}-${numberOf(subQueue)}-m${number.toString(36)}`
+
+/** Returns the position just before this message. Null if it is in none of these sub-queues. */
+export const cursorBefore = (node: Named, subQueues: ReadonlyArray<Outgoing>, id: string): Cursor | null => {
+  const [, name, kind, digits = ""] = /^(\w+-\d{1,15})-([sm])([\da-z]{1,10})(?:-|$)/.exec(id) ?? []
+  const found = subQueues.find((one) => name === (kind === "s" ? storedName(node, one) : `${epoch}-${numberOf(one)}`))
+  if (found === undefined) return null
+  const [subQueue, number] = [numberOf(found), parseInt(digits, 36)]
   return kind === "s"
-    ? { subQueue: Number(subQueue), stored: number - 1, memory: Number.MAX_SAFE_INTEGER, until: number }
-    : { subQueue: Number(subQueue), stored: 0, memory: number - 1, until: 0 }
+    ? { subQueue, stored: number - 1, memory: Number.MAX_SAFE_INTEGER, until: number }
+    : { subQueue, stored: 0, memory: number - 1, until: 0 }
 }
 
-export const cursorText = (node: Parts<"currentSettings" | "services">, cursor: Cursor | null): string | null =>
+export const cursorText = (node: Named, cursor: Cursor | null): string | null =>
   cursor &&
   Buffer.from(JSON.stringify([nodeName(node), epoch, cursor.subQueue, cursor.stored, cursor.memory, cursor.until]))
     .toString("base64url")
@@ -59,7 +70,7 @@ export const cursorText = (node: Parts<"currentSettings" | "services">, cursor: 
 export const startAgain = (): Refused => refuse("the queue has moved, or its node has restarted. Start again.")
 
 /** The text has a part for each node that has not reached its end. Returns null if this node has none. */
-export const readCursor = Effect.fnUntraced(function* (node: Parts<"currentSettings" | "services">, text: string) {
+export const readCursor = Effect.fnUntraced(function* (node: Named, text: string) {
   for (const part of text.split(".")) {
     const read = readRoundedJson(Buffer.from(part, "base64url").toString())
     const [name, made, ...numbers]: ReadonlyArray<unknown> = Array.isArray(read) ? read : []

@@ -19,13 +19,21 @@ export const ListedRetained = Schema.Struct({
   expires_at: Schema.NullOr(Schema.Finite)
 })
 
-export const RetainedPage = Schema.Struct({ ...pageFields, retained: Schema.Array(ListedRetained) })
+const RetainedRow = Schema.Struct({
+  ...ListedRetained.fields,
+  /** With preview=true: the start of the payload, as text, hex or its decoded value, if the principal may read it. */
+  preview: Schema.optional(Schema.String)
+})
+
+export const RetainedPage = Schema.Struct({ ...pageFields, retained: Schema.Array(RetainedRow) })
 
 const filters = {
   /** Only the topics below the mount point of this tenant. */
   ...tenantQuery,
   /** A topic filter. "#" by default, which matches no topics that begin with "$". */
   filter: Schema.optional(Schema.String),
+  /** A part of the topic. */
+  search: pageQuery.search,
   qos: Schema.optional(Schema.FiniteFromString),
   min_bytes: Schema.optional(Schema.FiniteFromString),
   max_bytes: Schema.optional(Schema.FiniteFromString),
@@ -36,6 +44,7 @@ const filters = {
 export const RetainedQuery = Schema.Struct({
   ...pageQuery,
   ...filters,
+  preview: Schema.optional(Schema.Literals(["true", "false"])),
   sort: Schema.optional(Schema.Literals(["topic", "payload_bytes", "received_at"]))
 })
 

@@ -4,9 +4,11 @@
 import { Effect } from "effect"
 import type { Action } from "../../access/rules/Rule.ts"
 import type { Work } from "../../base/otp/inSlices.ts"
+import { searchFor } from "../../base/std/text.ts"
 import { publishAcknowledged, PublishQueue } from "../../broker/publish/PublishQueue.ts"
 import { AckMode, brokerSource } from "../../broker/publish/Source.ts"
 import type { RetainedReading } from "../../broker/retain/RetainedTree.ts"
+import { shortValueBytes } from "../../broker/stream/KeptTopics.ts"
 import { sessionIdOf } from "../../config/sessionIds.ts"
 import { hasControl } from "../../mqtt/controlCharacters.ts"
 import { Message } from "../../mqtt/Message.ts"
@@ -18,9 +20,18 @@ import { shownPayload } from "../messages/messageFields.ts"
 import { deletionOf } from "../preview/asOf.ts"
 import { requireUnreserved, reservedTopics } from "../reservedTopics.ts"
 import { ownScope, type Scope, scopeOf, wholeBroker } from "../Scope.ts"
-import { changedNothing, changedOrNotFound, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
+import {
+  changedNothing,
+  changedOrNotFound,
+  type Handlers,
+  logChange,
+  maySeePayloads,
+  orNotFound
+} from "../server/Handlers.ts"
 import { type Parts, runInSlices } from "../server/NodeParts.ts"
 import { type Listing, makePage, pageResponse } from "../server/pageResponse.ts"
+import { previewOf } from "../topicTree/previewOf.ts"
+import { sampleBytes, sampleOf } from "../topicTree/Traffic.ts"
 import type { ListedRetained, RetainedApi, RetainedFilter, RetainedMessage, RetainedQuery } from "./api.ts"
 
 /** The number of messages that are deleted at a time. Their changes reach the disk before the next ones follow. */
@@ -47,7 +58,12 @@ export const handlers: Handlers<
   list: Effect.fnUntraced(function* ({ query }) {
     const scope = yield* scopeOf(node, query)
     const filter = scope.topic(yield* checkFilter(query.filter))
-    return yield* pageResponse(node, "retained", query, () => listing(node, filter, { ...query, scope }))
+    const showsPayloads = query.preview === "true" && (yield* maySeePayloads(node))
+    return yield* pageResponse(node, "retained", query, () => ({
+      ...listing(node, filter, { ...query, scope }),
+      ...showsPayloads &&
+        { rowOf: (one: Message) => ({ ...rowOf(node, scope, one), preview: shortPayload(node, one) }) }
+    }))
   }),
   show: ({ params: { topic } }) =>
     Effect.flatMap(ownScope, (scope) => orNotFound(showRetained(node, scope.topic(topic), scope), noMessage(topic))),
@@ -77,6 +93,12 @@ interface Selection extends RetainedFilter {
   /** Only the messages that matched at this time of the broker's clock. */
   readonly asOf?: number | undefined
 }
+
+const shortPayload = ({ publish }: Parts<"publish">, message: Message): string =>
+  previewOf(
+    sampleOf(message, 0, shortValueBytes),
+    message.payloadLength > sampleBytes ? undefined : decodedField(publish.hooks, message, Infinity).decoded?.json
+  )
 
 const noMessage = (topic: string): string => `topic ${topic} has no retained message`
 
@@ -179,6 +201,7 @@ export const removeAllRetained = Effect.fnUntraced(
       () =>
         logChange(node, "retained messages deleted by the administrator", {
           filter,
+          search: query.search,
           publisher: query.publisher,
           messages: deleted
         })
@@ -209,6 +232,7 @@ const matching = (node: Parts<"rules" | "scheduler">, filter: Selection, action:
   const now = asOf ?? node.scheduler.refresh()
   const publisher = filter.publisher === undefined ? undefined : sessionIdOf(filter.publisher)
   const isReserved = reservedTopics(node, scope, action)
+  const isFound = searchFor(filter.search ?? "")
   return (message: Message): boolean => {
     const seconds = (now - message.receivedAt) / 1000
     return (asOf === undefined || seconds >= 0) && message.payloadLength >= min_bytes &&
@@ -216,7 +240,7 @@ const matching = (node: Parts<"rules" | "scheduler">, filter: Selection, action:
       (min_age_seconds === 0 || seconds >= min_age_seconds) && seconds <= max_age_seconds &&
       (qos === undefined || message.qos === qos) &&
       (publisher === undefined || message.publisher === publisher) && scope.hasTopic(message.topic) &&
-      !isReserved(message.topic)
+      !isReserved(message.topic) && isFound(scope.shownTopic(message.topic))
   }
 }
 

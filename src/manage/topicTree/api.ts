@@ -3,7 +3,7 @@
 // The size of a response is limited, however many topics and messages there are.
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
-import { ascending, sumOf } from "../../base/std/collections.ts"
+import { naturally, sumOf } from "../../base/std/collections.ts"
 import { type All, holder, merged, missing } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
 import { NotFound } from "../errors.ts"
@@ -23,7 +23,9 @@ export const Branch = Schema.Struct({
   last_at: Schema.NullOr(Schema.Finite),
   retained: Schema.Boolean,
   /** The start of the last payload, as text, hex or its decoded value. Null without one, or if the principal may not read payloads. */
-  preview: Schema.NullOr(Schema.String)
+  preview: Schema.NullOr(Schema.String),
+  /** The start of the retained payload, if the last message has another one. */
+  retained_preview: Schema.optional(Schema.String)
 })
 
 export const Branches = Schema.Struct({
@@ -70,6 +72,8 @@ export const TopicValues = Schema.Struct({
   messages: Schema.Int,
   /** The latest one comes last. */
   values: Schema.Array(TopicValue),
+  /** The message that a new subscriber gets. */
+  retained: Schema.optional(TopicValue),
   /** On a topic of Sparkplug B: the time of the last birth, if the broker knows one. */
   birth_at: Schema.optional(Schema.Finite),
   missing
@@ -123,7 +127,7 @@ export const combinedBranches = (all: All<Branches>): Branches => {
   return {
     total: Math.max(byTopic.size, ...all.map(({ total }) => total)),
     branches: [...byTopic.values()].map((same) => same.reduce(combinedBranch))
-      .sort((one, other) => ascending(one.topic, other.topic)).slice(0, maxBranches),
+      .sort((one, other) => naturally(one.topic, other.topic)).slice(0, maxBranches),
     left_out: sumOf(all, ({ left_out }) => left_out),
     ...(all.some(({ streams_unread }) => streams_unread) && { streams_unread: true })
   }
@@ -141,6 +145,7 @@ export const combinedValues = (all: All<TopicValues>): TopicValues => {
     values: kept === undefined || kept.at <= (seen.at(-1)?.at ?? 0)
       ? seen
       : [...counting.length === 0 ? [] : seen, kept],
+    ...all[0].retained && { retained: all[0].retained },
     ...(births.length > 0 && { birth_at: Math.max(...births) })
   }
 }

@@ -12,7 +12,7 @@ const branchLines = ({ branches, streams_unread, total }: Branches): ReadonlyArr
       plain(one.topic),
       `${one.children}${one.children_exact ? "" : "+"}`,
       one.messages_per_second.toFixed(1),
-      one.retained ? "yes" : "no",
+      one.retained_preview === undefined ? one.retained ? "yes" : "no" : plain(one.retained_preview),
       plain(one.preview ?? "")
     ]),
     ...total > branches.length ? [[`${total - branches.length} more: use --search`]] : []

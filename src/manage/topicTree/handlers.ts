@@ -4,7 +4,6 @@ import { Effect } from "effect"
 import { HttpServerResponse } from "effect/http"
 import { Buffer } from "node:buffer"
 import type { Work } from "../../base/otp/inSlices.ts"
-import { truncated } from "../../base/std/text.ts"
 import type { RetainedNode } from "../../broker/retain/RetainedTree.ts"
 import { type KeptTopic, type KeptValue, shortValueBytes } from "../../broker/stream/KeptTopics.ts"
 import { clockStepMillis } from "../../broker/stream/log/StreamLog.ts"
@@ -21,6 +20,7 @@ import { type Parts, runInSlices } from "../server/NodeParts.ts"
 import { atMost, makePage } from "../server/pageResponse.ts"
 import { type Branch, maxBranches, type TopicTreeApi } from "./api.ts"
 import { nearMiss } from "./nearMiss.ts"
+import { previewOf } from "./previewOf.ts"
 import { type Sample, sampleBytes, sampleOf, type TopicNode } from "./Traffic.ts"
 
 /** A topic in all trees. The root has no topic. For a tenant, the root is its mount point. */
@@ -221,16 +221,19 @@ export const handlers: Handlers<
       const count = childCountOf(entry)
       const isInSeveral = childCountsOf(entry).filter(Boolean).length > 1
       const compares = isInSeveral && count <= maxBranches
+      const shown = (sample: ShownSample) => previewOf(sample, decodedOf(topic, sample).decoded?.json)
+      const preview = last !== undefined && showsPayload(entry) ? shown(last) : null
+      const retained = retainedAt(entry)
+      const isOlder = retained !== undefined && last !== undefined && !isSampleOf(last, retained)
       rows.push({
         topic: entry.topic ?? "",
         children: compares ? [...childrenOf(entry)].filter(Boolean).length : count,
         children_exact: compares || !isInSeveral,
         messages_per_second: watch.rateOf(entry.counted),
         last_at: at === 0 ? null : timeOf(at),
-        retained: retainedAt(entry) !== undefined,
-        preview: last !== undefined && showsPayload(entry)
-          ? previewOf(last, decodedOf(topic, last).decoded?.json)
-          : null
+        retained: retained !== undefined,
+        preview,
+        ...isOlder && preview !== null && { retained_preview: shown(sampleOf(retained, 0)) }
       })
       yield costOfRow + (compares ? 2 * count : 0) + (last?.start.length ?? 0) / 30
     }
@@ -287,20 +290,23 @@ export const handlers: Handlers<
       const samples: ReadonlyArray<Sample & { readonly stream?: string; readonly payload?: Uint8Array }> =
         (isLive ? counted?.samples?.all : latest && [latest]) ?? []
       const birth = hooks.births?.of(scope.topic(topic))
+      const valueOf = (sample: typeof samples[number]) => ({
+        id: idOf(sample),
+        at: timeOf(sample.at),
+        ...scope.publisher(sample.publisher),
+        qos: sample.qos,
+        retain: sample.retain,
+        payload: btoa(sample.start),
+        payload_bytes: sample.bytes,
+        ...decodedOf(scope.topic(topic), sample, () => sample.payload ?? payloadOf(scope, topic, idOf(sample))),
+        ...(sample.stream !== undefined && { stream: sample.stream })
+      })
+      const retained = retainedAt(entry)
       return {
         ...(birth && { birth_at: birth.at }),
         messages: counted?.messages ?? 0,
-        values: samples.map((sample) => ({
-          id: idOf(sample),
-          at: timeOf(sample.at),
-          ...scope.publisher(sample.publisher),
-          qos: sample.qos,
-          retain: sample.retain,
-          payload: btoa(sample.start),
-          payload_bytes: sample.bytes,
-          ...decodedOf(scope.topic(topic), sample, () => sample.payload ?? payloadOf(scope, topic, idOf(sample))),
-          ...(sample.stream !== undefined && { stream: sample.stream })
-        }))
+        values: samples.map(valueOf),
+        ...retained && { retained: valueOf(sampleOf(retained, 0)) }
       }
     }),
     nearMiss: Effect.fnUntraced(function* ({ query: { filter } }) {
@@ -340,18 +346,14 @@ const childCountsOf = (
 
 const childCountOf = (entry: TopicEntry): number => Math.max(...childCountsOf(entry))
 
+/** True if the sample shows the value of this message. */
+const isSampleOf = ({ bytes, start }: ShownSample, message: Message): boolean =>
+  bytes === message.payloadLength && start === sampleOf(message, 0, start.length).start
+
 /** The last value in a stream, if it is a later message than `seen`. The stream's time of one message differs a little. */
 const keptAfter = ({ kept }: TopicEntry, seen: Sample | undefined): KeptValue | undefined => {
   const last = kept?.last
   if (last === undefined || seen === undefined) return last
   const isAlike = last.bytes === seen.bytes && seen.start.startsWith(last.start)
   return last.at >= seen.at + (isAlike ? clockStepMillis : 0) ? last : undefined
-}
-
-const previewOf = ({ bytes, start }: ShownSample, json: string | undefined): string => {
-  if (json !== undefined) return truncated(json, shortValueBytes)
-  const first = Buffer.from(start.slice(0, shortValueBytes), "latin1")
-  // The cut may have split the last character.
-  const text = bytes > first.length ? `${first.toString().replace(/\ufffd$/, "")}…` : first.toString()
-  return /[\ufffd\0-\x08]/.test(text) ? `0x${first.toString("hex", 0, 12)}${bytes > 12 ? "…" : ""}` : text
 }

@@ -21,7 +21,9 @@ export const DryRunStep = Schema.Struct({
   ok: Schema.Boolean,
   /** The finding, or the reason for the failure. */
   text: Schema.String,
-  advice: Schema.optional(Schema.String)
+  advice: Schema.optional(Schema.String),
+  /** True if the step has neither failed nor shown that all is well. `advice` then says what to check. */
+  is_doubtful: Schema.optional(Schema.Boolean)
 })
 
 export const ChannelDraft = Schema.Struct(draft)

@@ -25,7 +25,7 @@ import {
 } from "../../router/Queues.ts"
 import { Route, type Subscriber } from "../../router/Route.ts"
 import type { SharedGroup } from "../../router/SharedGroup.ts"
-import { sessionLost } from "../alerts.ts"
+import { deadLetterKept, sessionLost } from "../alerts.ts"
 import { fateOf } from "../giveUp.ts"
 import { sizeOf } from "../outgoing/MemoryHolder.ts"
 import type { QueuedDelivery } from "../outgoing/OutgoingQueue.ts"
@@ -116,6 +116,8 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   private lingerTimer: Timer<Timed> | undefined = undefined
   private successor: Successor | null = null
   private timer: Timer<Timed> | undefined = undefined
+  /** True from the retry of a dead letter until no failed job waits any more. */
+  private mayKeepJobs = false
   private isDue = false
   private isOver = false
   private lastAudience: (Audience & { readonly at: number }) | undefined = undefined
@@ -405,6 +407,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     const deadLetter = mayBeGivenUp ? jobs?.retryDeadLetter(subQueue.addressee, message) : undefined
     if (deadLetter !== undefined) {
       takeFirst(subQueue, delivery)
+      this.mayKeepJobs = true
       if (deadLetter === "kept") this.refusals.add(message, "over")
       else subQueue.outgoing.drops.track(message, this.route, "dead_letter")
       return true
@@ -505,8 +508,15 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     this.timer = undefined
     if (this.subQueues.isEmpty) this.announce(false)
     this.refusals.tick()
-    if (this.subQueues.tidy() && this.keepers.size === 0 && this.offers.size === 0 && !this.isBusy) this.end()
+    const isTidy = this.subQueues.tidy()
+    if (this.mayKeepJobs && this.subQueues.all.length === 1) this.endKeeping()
+    if (isTidy && this.keepers.size === 0 && this.offers.size === 0 && !this.isBusy) this.end()
     else this.wake()
+  }
+
+  private endKeeping(): void {
+    this.mayKeepJobs = false
+    this.services.log.alerts.resolve(deadLetterKept, this.key)
   }
 
   /** `last` is the member that has just left. */
@@ -574,6 +584,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     this.isOver = true
     for (const timer of [this.timer, this.lingerTimer]) if (timer?.active === true) this.services.wheel.cancel(timer)
     this.subQueues.end(keptAt)
+    this.endKeeping()
     this.releaseSuccessor()
     this.list.ended(this)
     this.others.announceBusy(this.key, false)

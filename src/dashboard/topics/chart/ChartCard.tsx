@@ -137,10 +137,10 @@ const Tools = ({ offered, onExport, range }: ToolsProps) => (
   </>
 )
 
-/** A mean is rounded to about a tenth of the distance from minimum to maximum. */
+/** A mean has four digits, or more if minimum and maximum differ only in later ones. */
 const meanText = ({ max, mean, min }: Point): string => {
   if (min === max) return valueText(min)
-  const step = 10 ** (Math.floor(Math.log10(max - min)) - 1)
+  const step = 10 ** Math.floor(Math.log10(Math.min((max - min) / 10, Math.abs(mean) / 1_000 || Infinity)))
   return valueText(Math.round(mean / step) * step)
 }
 

@@ -3,7 +3,7 @@ import { useLayoutEffect, useMemo, useRef } from "preact/hooks"
 import type uPlot from "uplot"
 import { valueText } from "../../format/numbers.ts"
 import { texts } from "../../texts.ts"
-import { endsOfLines, plotStyle, type UPlot, usePlot } from "../../widgets/plots.ts"
+import { endsOfLines, loneValues, plotStyle, type UPlot, usePlot } from "../../widgets/plots.ts"
 import { type Axis, type Curve, runsOf } from "./Curve.ts"
 import { drawLanes, heightOfLanes, type Lane, lanesOf, levelText } from "./lanes.ts"
 import type { Span } from "./ranges.ts"
@@ -155,7 +155,8 @@ const plotOptions = ({ axes, curves, element, lanes, span }: PlotSettings): uPlo
   const seriesOf = (_: Curve, at: number): Array<uPlot.Series> => {
     const stroke = colour(`curve-${at}`)
     const scale = axes[at] ?? "left"
-    const edge = { scale, width: 0, points: { show: false } }
+    // One interval alone has no band, so its minimum and maximum get dots.
+    const edge = { scale, stroke, width: 0, points: { show: false, size: 5, width: 1, filter: loneValues } }
     return [{ scale, stroke, width: 1.75, points: { size: 5, fill: stroke, filter: endsOfLines } }, edge, edge]
   }
 

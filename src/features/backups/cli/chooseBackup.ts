@@ -10,8 +10,8 @@ import { nodeOfClusterBackup } from "../../../store/migration/backupNames.ts"
 import { attempt, openSqliteReader } from "../../../store/sqlite/openReader.ts"
 import { checkStore } from "../../../store/transfer/exportStore.ts"
 import { openBackup, readManifest, temporaryFile } from "../copy/backupFile.ts"
+import { temporaryPath } from "../copy/temporaryPath.ts"
 import { nodeInName } from "../schedule/scheduledName.ts"
-import { temporaryPath } from "./streamBackup.ts"
 
 const refuse = (message: string) => Effect.fail(storeFailure("other", plain(message)))
 

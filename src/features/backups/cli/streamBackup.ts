@@ -3,7 +3,6 @@
 import { Effect } from "effect"
 import * as fs from "node:fs"
 import * as os from "node:os"
-import * as path from "node:path"
 import { chunksOf, standardInput, standardOutput, writeAll } from "../../../base/terminal/standardStreams.ts"
 import { onFile } from "../../../manage/store/storeJob.ts"
 import { storeFailure } from "../../../store/Engine.ts"
@@ -12,26 +11,7 @@ import { attempt } from "../../../store/sqlite/openReader.ts"
 import { isInUse } from "../../../store/sqlite/takeLock.ts"
 import { CopyRoom, roomOfOutput } from "../../../store/transfer/CopyRoom.ts"
 import { type BackupJob, backUpNode } from "../copy/backUpNode.ts"
-
-const prefix = "emqttd-backup-"
-/** A command that was killed leaves its directory. No command runs for this long. */
-const staleMillis = 86_400_000
-
-const remove = (folder: string): void => fs.rmSync(folder, { recursive: true, force: true })
-
-const removeStale = (parent: string): void => {
-  for (const name of fs.readdirSync(parent).filter((name) => new RegExp(`^${prefix}\\w{6}$`).test(name))) {
-    const folder = path.join(parent, name)
-    if (Date.now() - (fs.lstatSync(folder, { throwIfNoEntry: false })?.mtimeMs ?? 0) > staleMillis) remove(folder)
-  }
-}
-
-/** Returns a path in a new directory that only this user can read. */
-export const temporaryPath = (parent: string) =>
-  Effect.acquireRelease(
-    onFile("create", `a temporary file in ${parent}`, () => fs.mkdtempSync(path.join(parent, prefix))),
-    (folder) => Effect.sync(() => remove(folder))
-  ).pipe(Effect.map((folder) => path.join(folder, "backup.sqlite")))
+import { removeStale, temporaryPath } from "../copy/temporaryPath.ts"
 
 /** Nothing is written before the backup is complete. Returns its size, and the number of its stores. */
 export const backUpToOutput = Effect.fnUntraced(function* (job: Omit<BackupJob, "to">, dataDir: string) {

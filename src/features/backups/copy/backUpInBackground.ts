@@ -3,6 +3,7 @@ import { Deferred, Effect } from "effect"
 import { threads } from "../../../base/platform/threads.ts"
 import { errorMessage } from "../../../base/std/errors.ts"
 import { type StoreFailure, storeFailure } from "../../../store/Engine.ts"
+import { type Redact, respondTo } from "../Redaction.ts"
 import type { BackupJob } from "./backUpNode.ts"
 import type { BackupReport, ThreadData } from "./scheduledThread.ts"
 
@@ -10,10 +11,14 @@ import type { BackupReport, ThreadData } from "./scheduledThread.ts"
 const cancelMillis = 2_000
 
 /** After a crash or a slow cancellation, the caller has to remove the unfinished files. */
-export const backUpInBackground = Effect.fnUntraced(function* (job: BackupJob) {
+export const backUpInBackground = Effect.fnUntraced(function* ({ redaction, ...job }: BackupJob) {
   const ended = yield* Deferred.make<void, StoreFailure>()
   const end = (report: BackupReport) => Deferred.doneUnsafe(ended, report === null ? Effect.void : Effect.fail(report))
-  const data: ThreadData = { job, isCancelled: new Int32Array(new SharedArrayBuffer(4)) }
+  const data: ThreadData = {
+    job,
+    redactedKinds: redaction?.kinds,
+    isCancelled: new Int32Array(new SharedArrayBuffer(4))
+  }
   const thread = yield* Effect.acquireRelease(
     Effect.sync(() => threads.start(import.meta.url, "./scheduledThread.ts", data)),
     (thread) =>
@@ -27,7 +32,12 @@ export const backUpInBackground = Effect.fnUntraced(function* (job: BackupJob) {
         )
       )
   )
-  thread.on("message", end)
+  thread.on("message", (report: BackupReport | Redact) => {
+    if (report?._tag !== "Redact") end(report)
+    else if (redaction) {
+      respondTo(thread, redaction, report).catch((error) => end(storeFailure("other", errorMessage(error))))
+    }
+  })
   thread.on("error", (error) => end(storeFailure("other", errorMessage(error))))
   thread.on("exit", (code) => end(storeFailure("other", `its thread has ended with exit code ${code}`)))
   yield* Deferred.await(ended)

@@ -12,6 +12,7 @@ import { CopyRoom } from "../../../store/transfer/CopyRoom.ts"
 import { mayHaveData } from "../../../store/transfer/emptyStore.ts"
 import { checkStore } from "../../../store/transfer/exportStore.ts"
 import type { Manifest } from "../Manifest.ts"
+import type { Redaction } from "../Redaction.ts"
 import { beginBackup, beginBundle, type Bundle, pieceBytes, temporaryFile } from "./backupFile.ts"
 import { copySnapshot, snapshotBytes, tidyCopy } from "./copySnapshot.ts"
 
@@ -24,6 +25,8 @@ export interface BackupJob {
   readonly manifest?: Manifest
   /** If true, the backup fails unless each of its rows can be read. Otherwise it keeps damaged rows as they are. */
   readonly verifiesRows: boolean
+  /** If it is set, the backup lacks stored secrets and private keys. */
+  readonly redaction?: Redaction
   /** Runs between two steps of the copy, which blocks its thread on Bun and Deno. It may throw to cancel the backup. */
   readonly onStep?: () => void
 }
@@ -86,6 +89,14 @@ const copyStore = Effect.fnUntraced(
     })
     yield* attempt(file, () => database.exec("COMMIT"))
     yield* attempt(file, () => tidyCopy(copy, file))
+    const { redaction } = job
+    if (redaction !== undefined) {
+      const requireRoom = () => room.require(fs.statSync(copy).size)
+      yield* Effect.tryPromise({
+        try: async () => (await import("../removeSecrets.ts")).removeSecrets(copy, redaction, requireRoom),
+        catch: failureOf(file)
+      })
+    }
     if (!job.verifiesRows) return
     const [error] = (yield* Effect.scoped(Effect.flatMap(openSqliteReader(copy), checkStore))).errors
     if (error === undefined) return

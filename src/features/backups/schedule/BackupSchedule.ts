@@ -19,6 +19,7 @@ import { filesOf } from "../../../store/sqlite/SqliteEngine.ts"
 import { awaitBatch } from "../../../store/whenCommitted.ts"
 import { findStores } from "../../../store/workers/workerStores.ts"
 import { backupFailing } from "../alerts.ts"
+import type { Schedule } from "../api.ts"
 import { backUpInBackground } from "../copy/backUpInBackground.ts"
 import { manifestOf } from "../Manifest.ts"
 import type { BackupSettings } from "../settings.ts"
@@ -32,6 +33,8 @@ const maxRetryMillis = 3_600_000
 const overdueMillis = 3_600_000
 const flushMillis = 5_000
 const saveAgainMillis = 5_000
+const listMillis = 1_000
+const maxDescribed = 20
 const writeAdvice = "the broker's user must own backup.directory, and with systemd it must be in ReadWritePaths"
 
 const nothingAcknowledged: NoAlert = {
@@ -73,6 +76,10 @@ export class BackupSchedule {
   private retryAt: number | undefined
   /** When the running backup began. Infinity if none runs. */
   private begunAt = Infinity
+  /** True if an administrator has asked for a backup that has not begun. */
+  private isOrdered = false
+  /** The question to the disk which files exist. A disk that hangs gets no second one. */
+  private asking: Promise<ReadonlySet<string> | undefined> | undefined
 
   constructor(parts: BackupSchedule["parts"], store: BackupSchedule["store"]) {
     this.parts = parts
@@ -99,6 +106,37 @@ export class BackupSchedule {
     return { isScheduled, lastAt: last && clock.toSystemTime(last.at), failure: isScheduled ? failure : undefined }
   }
 
+  describe(settings: BackupSettings): Effect.Effect<Schedule> {
+    const { clock } = this.parts
+    const directory = this.directoryOf(settings)
+    const last = this.catalog.within(directory).slice(-maxDescribed).reverse()
+    const { failure } = this.status(settings)
+    const asking = this.asking ??= fs.readdir(directory)
+      .then((names) => new Set(names), (error) => errorCode(error) === "ENOENT" ? new Set<string>() : undefined)
+      .finally(() => this.asking = undefined)
+    const found = Effect.timeoutOrElse(Effect.promise(() => asking), {
+      duration: listMillis,
+      orElse: () => Effect.undefined
+    })
+    return Effect.map(found, (names) => ({
+      directory,
+      interval_seconds: settings.intervalMillis / 1000,
+      keep: settings.keep,
+      is_running: this.isOrdered || this.begunAt < Infinity,
+      next_at: Math.round(clock.toSystemTime(clock.now() + Math.max(0, this.waitMillis(settings))) / 1000) * 1000,
+      ...failure && { failure: failure.reason },
+      backups: last.map(({ at, file }) => ({
+        file: path.basename(file),
+        at: clock.toSystemTime(at),
+        state: names === undefined ? "unknown" : names.has(path.basename(file)) ? "verified" : "missing"
+      }))
+    }))
+  }
+
+  takeNow(): void {
+    this.isOrdered = this.begunAt === Infinity
+  }
+
   /** The operator may have removed the cause of a failure. */
   retryNow(): void {
     this.retryAt = undefined
@@ -111,6 +149,7 @@ export class BackupSchedule {
     return Effect.suspend(() => {
       if (this.unsaved !== undefined) this.save()
       if (this.waitMillis(settings) > 0) return Effect.sync(untilNext)
+      this.isOrdered = false
       this.begunAt = this.parts.clock.now()
       return this.backUp(settings).pipe(
         Effect.ensuring(Effect.sync(() => this.begunAt = Infinity)),
@@ -133,6 +172,7 @@ export class BackupSchedule {
 
   private waitMillis(settings: BackupSettings): number {
     const now = this.parts.clock.now()
+    if (this.isOrdered) return 0
     if (this.failure !== undefined) return (this.retryAt ?? now) - now
     const age = now - (this.catalog.within(this.directoryOf(settings)).at(-1)?.at ?? -Infinity)
     // A time far in the future is from a wrong clock.

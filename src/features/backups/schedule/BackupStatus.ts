@@ -1,5 +1,6 @@
 // The state of the scheduled backups, for alerts and metrics.
-import { Context } from "effect"
+import { Context, type Effect } from "effect"
+import type { Schedule } from "../api.ts"
 
 /** The times are in ms since 1970. */
 export interface BackupStatus {
@@ -14,6 +15,10 @@ export interface BackupStatus {
 export class ScheduledBackups extends Context.Service<ScheduledBackups, {
   /** Returns undefined if the node is meant to have no schedule. */
   readonly status: () => BackupStatus | undefined
+  /** Undefined without a directory. */
+  readonly describe: Effect.Effect<Schedule | undefined>
+  /** Returns false without a directory. A backup that is running counts as the one that was asked for. */
+  readonly takeNow: () => boolean
   /** The number of backups that this node has written to the directory, and not deleted. */
   readonly countIn: (directory: string) => number
 }>()("emqttd/ScheduledBackups") {}

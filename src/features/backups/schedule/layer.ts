@@ -41,7 +41,7 @@ export const layer = Layer.effect(ScheduledBackups)(Effect.gen(function* () {
   })))
   const status = () => isOn() || hasLostSchedule(loaded()) ? schedule.status(live.current.backup) : undefined
   const countIn = (directory: string) => schedule.catalog.within(directory).length
-  monitor.add(withParts(node, { status, countIn }), checks)
+  monitor.add(withParts(node, { status }), checks)
   yield* addHooks({
     metrics: () => backupGauges(status()),
     status: () => {
@@ -55,5 +55,15 @@ export const layer = Layer.effect(ScheduledBackups)(Effect.gen(function* () {
       }
     }
   })
-  return { status, countIn }
+  return {
+    status,
+    countIn,
+    describe: Effect.suspend(() => isOn() ? schedule.describe(live.current.backup) : Effect.undefined),
+    takeNow: () => {
+      if (!isOn()) return false
+      schedule.takeNow()
+      changed.openUnsafe()
+      return true
+    }
+  }
 }))

@@ -1,6 +1,6 @@
 // Adds the page of bridges, and their line on the overview.
 import { lineOfNames } from "../../../dashboard/overview/SetUp.tsx"
-import { setUpLines } from "../../../dashboard/slots.ts"
+import { setUpLines, waitingLines } from "../../../dashboard/slots.ts"
 import { useLive } from "../../../dashboard/state/live.ts"
 import { addPart } from "../../../dashboard/state/parts.ts"
 import type { BridgesList } from "../api.ts"
@@ -22,3 +22,8 @@ addPart("bridges", Bridges, {
 })
 
 setUpLines.add(() => lineOfNames("bridges", useLive<BridgesList>("bridges").value?.bridges, t), 30)
+
+waitingLines.add(() =>
+  useLive<BridgesList>("bridges").value?.bridges
+    .map(({ name, queued_messages: messages }) => ({ part: "bridges", name, messages })) ?? []
+)

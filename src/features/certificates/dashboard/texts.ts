@@ -87,11 +87,19 @@ export const clientCertificateTexts = {
   days: { 90: "in 90 days", 365: "in 1 year", 1825: "in 5 years", 3650: "in 10 years" },
   once: "Download both files now. The broker does not keep the key.",
   download: (file: string) => `Download ${file}`,
-  require: (listener: string | null) =>
-    listener === null
-      ? "Add a listener named tls. To let only clients with such a certificate use it, run once:"
-      : `To let only clients with such a certificate use the listener ${listener}, run once:`,
-  connect: "Then a client connects like this:",
+  noListener: "No listener has TLS yet. Add one above, and then let it require these certificates.",
+  requires: (listener: string, isRequired: boolean, isOwn: boolean) =>
+    `The listener ${listener} ${
+      !isRequired
+        ? "lets clients without a certificate in"
+        : `requires ${isOwn ? "these certificates" : "those of another CA"}`
+    }.`,
+  require: {
+    verb: "Require these certificates",
+    title: "Let only clients with these certificates use this listener?",
+    effect: "The name in the certificate becomes the user name, and the client needs no password."
+  },
+  connect: "A client connects like this:",
   serial: "Serial number",
   valid: "valid",
   expired: "expired",

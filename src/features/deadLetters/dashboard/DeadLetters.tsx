@@ -64,8 +64,8 @@ const Entries = () => {
     receiver: parameter("receiver"),
     search: parameter("search"),
     reason: parameter("reason"),
-    since: enteredTime(parameter("since") ?? ""),
-    until: enteredTime(parameter("until") ?? ""),
+    since: enteredTime(parameter("since") ?? "", "since"),
+    until: enteredTime(parameter("until") ?? "", "until"),
     tenant
   }
   const pages = usePages(withQuery("", { ...filters, ...sorting }))

@@ -61,8 +61,8 @@ export const FindMessage = ({ tabs }: { readonly tabs: ComponentChildren }) => {
 const queryOf = (field: Fields) => ({
   filter: field("filter"),
   publisher: field("publisher") || undefined,
-  since: enteredTime(field("since")),
-  until: enteredTime(field("until")),
+  since: enteredTime(field("since"), "since"),
+  until: enteredTime(field("until"), "until"),
   tenant: field("tenant") || undefined
 })
 type Query = ReturnType<typeof queryOf>

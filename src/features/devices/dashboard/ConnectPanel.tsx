@@ -6,7 +6,7 @@ import { useEntrances, useServerIdentity } from "../../../dashboard/listeners/us
 import { Command } from "../../../dashboard/widgets/Copy.tsx"
 import { plainText, Switch } from "../../../dashboard/widgets/Form.tsx"
 import type { NewDevice } from "../onboarding/api.ts"
-import { esphomeLines, mosquittoLine, tasmotaLines } from "./connectSettings.ts"
+import { esphomeLines, isTasmotaShortcut, mosquittoLine, tasmotaLines } from "./connectSettings.ts"
 import { onboardingTexts as t } from "./onboardingTexts.ts"
 
 const programs = { mosquitto_pub: mosquittoLine, Tasmota: tasmotaLines, ESPHome: esphomeLines }
@@ -55,7 +55,10 @@ export const ConnectPanel = ({ device }: { readonly device: NewDevice }) => {
         chosen={program}
         choose={setProgram}
       />
-      <Command text={programs[program]({ ...entrance, host, ca }, device)} />
+      {program === "Tasmota" && [device.name, device.client_id ?? "", device.password ?? ""].some(isTasmotaShortcut)
+        ? <p class="note warn">{t.tasmotaShortcut}</p>
+        : <Command text={programs[program]({ ...entrance, host, ca }, device)} />}
+      {program === "ESPHome" && entrance.isTls && <p class="note">{t.onlyEsp32}</p>}
       {program === "ESPHome" && entrance.isTls && ca === undefined && <p class="note warn">{t.publicCa}</p>}
       {program !== "mosquitto_pub" && device.topics !== undefined && <p class="note">{t.tasmotaTopics}</p>}
     </div>

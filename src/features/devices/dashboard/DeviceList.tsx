@@ -17,6 +17,7 @@ import { Name, NameLink, Paragraph } from "../../../dashboard/widgets/Text.tsx"
 import type { DeviceCounts, DeviceRow, DevicesPage } from "../api.ts"
 import { isFailure, type State, states } from "../state/causes.ts"
 import { maxUnfolded } from "../state/maxUnfolded.ts"
+import { NewcomerList, useNewcomers } from "./Newcomers.tsx"
 import { AddDevice, ImportDevices } from "./NewDevices.tsx"
 import { deviceTexts as t, nameOf } from "./texts.ts"
 import { useSelection } from "./useSelection.tsx"
@@ -65,13 +66,16 @@ const totalOf = (counts: DeviceCounts["counts"] = {}): number =>
   Object.values(counts).reduce((sum, one) => sum + one, 0)
 
 /** A state without devices keeps its button, so that no button moves under the pointer. */
-const StateCounts = ({ chosen, path }: { readonly path: string; readonly chosen: State | undefined }) => {
+const StateCounts = (
+  { chosen, newcomers, path }: { readonly path: string; readonly chosen: State | undefined; readonly newcomers: number }
+) => {
   const { error, value } = useLive<DeviceCounts>(path)
   return (
     <>
       <div class="state-counts" role="group" aria-label={c.state}>
         {[undefined, ...states].map((state) => {
-          const count = state === undefined ? totalOf(value?.counts) : value?.counts[state] ?? 0
+          const devices = state === undefined ? totalOf(value?.counts) : value?.counts[state] ?? 0
+          const count = devices + ((state ?? "refused") === "refused" ? newcomers : 0)
           return (
             <button
               key={state ?? ""}
@@ -132,10 +136,12 @@ export const DeviceList = ({ current, find, noMatch, tenant }: ClientSearch) => 
   const response = useLive<DevicesPage>(`${list}&limit=50${pages.after ? `&after=${pages.after}` : ""}`)
   const { devices, next, total } = response.value ?? {}
   const selection = useSelection(withQuery("", { ...scope, onlyOnce, status }), devices)
+  const newcomers = useNewcomers(find).filter(() => !tag && tenant === undefined)
   const hasFold = onlyOnce !== undefined || (isFolded && folded > 0 && (status ?? "offline") === "offline")
   return (
     <div class="devices">
-      <StateCounts path={withQuery(countsPath, { ...scope, one_time })} chosen={status} />
+      <StateCounts path={withQuery(countsPath, { ...scope, one_time })} chosen={status} newcomers={newcomers.length} />
+      {(status ?? "refused") === "refused" && <NewcomerList of={newcomers} />}
       <div class="row bar filters">
         <span class="quiet" role="status">{total !== undefined && t.count(total)}</span>
         <input

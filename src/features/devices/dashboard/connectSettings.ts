@@ -37,16 +37,23 @@ export const mosquittoLine = ({ ca, host, isTls, port }: Server, device: NewDevi
   ])
 }
 
-/** `Backlog` ends a command at each semicolon, so such a value needs a line of its own. */
+/** Tasmota takes these values as commands to clear a setting, or to restore its default. */
+export const isTasmotaShortcut = (value: string): boolean => /^[01"]$/.test(value)
+
+/**
+ * Tasmota resets a `Topic` that equals `MqttClient`. So the topic is the user name, and the client id differs from it,
+ * unless the login is bound to that id. `Backlog` ends a command at each semicolon, so such a value needs its own line.
+ */
 export const tasmotaLines = ({ ca, host, isTls, port }: Server, device: NewDevice): string => {
-  const { name, client_id = name, password = "PASSWORD" } = device
+  const { client_id, name, password = "PASSWORD" } = device
+  const hasTopic = /^[\w-]{2,32}$/.test(name) && name !== client_id
   const commands = [
     `MqttHost ${host}`,
     `MqttPort ${port}`,
     `SetOption103 ${Number(isTls)}`,
     ...isTls ? [`SetOption132 ${Number(ca !== undefined)}`] : [],
-    ...(/^[\w-]{2,32}$/.test(name) ? [`Topic ${name}`] : []),
-    `MqttClient ${client_id}`,
+    ...hasTopic ? [`Topic ${name}`] : [],
+    ...client_id === undefined ? [] : [`MqttClient ${client_id}`],
     `MqttUser ${name}`,
     `MqttPassword ${password}`
   ]

@@ -79,6 +79,9 @@ export const onboardingTexts = {
     "Only the broker's own machine reaches this address. For other devices, change the host or add a listener.",
   needsCa: "The device has to trust this CA, and the certificate has to name the host.",
   publicCa: "ESPHome also needs the root certificate of the public CA, as certificate_authority.",
+  onlyEsp32:
+    "certificate_authority works only on an ESP32. Give an ESP8266 a listener without TLS in a trusted network.",
+  tasmotaShortcut: `Tasmota takes 0, 1 and " as commands. Choose another name, client ID or password for this device.`,
   tasmotaTopics:
     "The topics have to allow those of the firmware, such as tele/%u/#, stat/%u/# and cmnd/%u/# for Tasmota."
 } as const

@@ -87,6 +87,7 @@ export const deviceTexts = {
   orLater: " or later",
   lastTopic: "Last topic",
   lastConnect: "Last connect",
+  newcomers: "Refused before their first login",
   refusedAt: "Last refusal",
   open: "Edit",
   edit: { verb: "Save", title: "Edit this device" },

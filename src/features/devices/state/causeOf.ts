@@ -35,13 +35,14 @@ const byRefusal: Record<RefusalCause, Cause> = {
   no_password: "no_login",
   wrong_password: "wrong_password",
   no_scram_keys: "not_authorized",
-  authenticator_failed: "broker_unavailable"
+  authenticator_failed: "broker_unavailable",
+  paused: "login_paused"
 }
 
 export const causeOfRefusal = ({ because, blame, cause }: EventInfo): Cause => {
   if (cause !== undefined) return byRefusal[cause]
   if (blame === "broker") return "broker_unavailable"
   const found = because === undefined ? "unknown" : causeOfEnd(because)
-  // The broker is busy only for this client, such as in the pause after wrong passwords.
+  // The broker is busy only for this client, such as with too many logins that wait.
   return found === "broker_unavailable" && blame === "client" ? "limit_reached" : found
 }

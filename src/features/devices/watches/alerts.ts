@@ -1,11 +1,13 @@
 // The alerts of watches.
 import { type AlertKind, fiveMinutes } from "../../../metrics/AlertKind.ts"
+import { adviceOf, causeWith } from "../state/causes.ts"
 
 export const deviceMissing: AlertKind = {
   name: "device_missing",
   severity: "warning",
   title: "A watched device is offline or silent",
   advice: "Check its power and its network. If it is gone for good, remove the device or take it out of the watch.",
+  adviceForTenant: (advice) => adviceOf(causeWith(advice) ?? "connection_lost", true),
   manual: "docs/reference/devices.md#watches",
   ends: "check",
   concern: "reconnecting"

@@ -1,7 +1,7 @@
 // The form for a message rule. It shows the results for recent messages while the user types, makes a new sink in the
 // same change, and proposes the table and the template for a database.
 import type { ComponentChildren } from "preact"
-import { useState } from "preact/hooks"
+import { useLayoutEffect, useRef, useState } from "preact/hooks"
 import { nameFor } from "../../../dashboard/format/names.ts"
 import { type OpenDraft, useBasis, useDraft } from "../../../dashboard/forms/basis.tsx"
 import type { ControlProps } from "../../../dashboard/forms/ControlProps.ts"
@@ -53,6 +53,19 @@ const textControl = ({ enter, entry, ties }: ControlProps) => (
   />
 )
 
+/** An INSERT is no body for a web service. So each syntax has its own template, which returns with its kind of sink. */
+const useTemplateOfSyntax = (rule: OpenDraft, syntax: string): void => {
+  const { current: kept } = useRef({ syntax, templates: new Map<string, string>() })
+  useLayoutEffect(() => {
+    if (syntax === kept.syntax) return
+    const template = rule.text("template")
+    kept.templates.set(kept.syntax, template)
+    kept.syntax = syntax
+    const next = kept.templates.get(syntax) ?? ""
+    if (next !== template) rule.enter({ template: next })
+  }, [syntax])
+}
+
 export const RuleForm = ({ name }: FormProps) => {
   const basis = useBasis()
   const [sinks, channels] = [namesOf(basis, "sinks"), namesOf(basis, "channels")]
@@ -65,6 +78,7 @@ export const RuleForm = ({ name }: FormProps) => {
   const sink = target === newSink ? fresh : target === anotherTopic || notify !== "" ? undefined : present
   const type = sink?.text("type")
   const isDatabase = sinkForms()[type ?? ""]?.hasTables === true
+  useTemplateOfSyntax(typed, isDatabase ? "sql" : sinkForms()[type ?? ""]?.hasOwnSyntax ? type ?? "" : "text")
 
   const [example, setExample] = useState<Example>()
   const [wantsTable, setWantsTable] = useState(typed.isNew)

@@ -1,6 +1,6 @@
 // Adds the page of message rules, whose code loads on demand. The overview and each topic link to it.
 import { lineOfNames } from "../../../dashboard/overview/SetUp.tsx"
-import { setUpLines, topicActions } from "../../../dashboard/slots.ts"
+import { setUpLines, topicActions, waitingLines } from "../../../dashboard/slots.ts"
 import { isOpen } from "../../../dashboard/state/api.ts"
 import { useLive } from "../../../dashboard/state/live.ts"
 import { addPart } from "../../../dashboard/state/parts.ts"
@@ -24,6 +24,11 @@ addPart("rules", onDemand(async () => (await import("./MessageRules.tsx")).Messa
 })
 
 setUpLines.add(() => lineOfNames("rules", useLive<MessageRulesList>("message-rules").value?.rules, t), 40)
+
+waitingLines.add(() =>
+  useLive<MessageRulesList>("message-rules").value?.rules
+    .map(({ name, stored: messages }) => ({ part: "rules", name, messages })) ?? []
+)
 
 topicActions.add(({ topic }) =>
   isOpen("message-rules") ? <button onClick={() => goToNew("rules", topic)}>{t.toDatabase}</button> : null

@@ -3,8 +3,8 @@ import { tryOr } from "../../../base/std/errors.ts"
 import { hidden } from "../../../dashboard/forms/draft.ts"
 import type { Login } from "../../../manage/web/dashboard/login.ts"
 
-/** The password ends at the last @ before the query, because people paste it without escapes. */
-const withPassword = /^\s*((\w+):\/\/[^:/?]*):([^/?]*|[^?]*|[^@]*)@([^@/?]*(?:[/?].*?)?)\s*$/
+/** People paste a password without escapes. So it ends at the first @ that only host, path and parameters follow. */
+const withPassword = /^\s*((\w+):\/\/[^:/?]*):(.*?)@([^@?]*(?:\?[\w.-]+=.*?|\?)?)\s*$/
 
 /** Returns the entries of the sink. Undefined if the text is not the URL of a database with a password. */
 export const splitPassword = (text: string, forms: Login["sinks"]) => {

@@ -11,6 +11,8 @@ import {
 } from "../../../config/settingCodecs.ts"
 import { type Fields, setting } from "../../../config/table.ts"
 
+export const maxPoolSize = 64
+
 /** The dashboard gets this as JSON. */
 export interface SinkForm {
   /** The keys of the settings that the form shows first, each with an example or "". The first one is the target. */
@@ -19,6 +21,8 @@ export interface SinkForm {
   readonly schemes?: ReadonlyArray<string>
   /** The form puts this after SELECT in a new message rule. Undefined: the usual fields. */
   readonly selection?: string
+  /** True if its templates are no plain text, so that the template of another sink does not fit. */
+  readonly hasOwnSyntax?: true
 }
 
 export type ColumnKind = "float" | "exact" | "boolean" | "json" | "text" | "time"
@@ -70,7 +74,7 @@ export const serverFields = {
     A PEM file with a certificate for this broker. "" = none.`,
   key: setting("key", "Private key", pemFile, "")`
     A PEM file with the private key of the certificate.`,
-  poolSize: setting("pool_size", "Connections", integer(1, 64), 4)`
+  poolSize: setting("pool_size", "Connections", integer(1, maxPoolSize), 4)`
     Connections at the same time, {range}.`
 }
 

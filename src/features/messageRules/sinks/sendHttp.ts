@@ -113,7 +113,10 @@ export const openHttp = Effect.fnUntraced(function* (settings: SinkSettings, cla
   })
 })
 
-/** Sends a request without results. Fails if there is no response, or if `isRefusal` accepts its status. */
+/**
+ * Sends a request without results. Fails if there is no response, if the service is out of order, or if `isRefusal`
+ * accepts its status. Returns the status and the finding.
+ */
 export const probeHttp = Effect.fnUntraced(function* (
   settings: SinkSettings,
   request: HttpSend,
@@ -122,11 +125,12 @@ export const probeHttp = Effect.fnUntraced(function* (
   let responded = 0
   const send = yield* openHttp(settings, ({ status }) => {
     responded = status
-    // The sink does not follow a redirect.
+    // 501 means that the service does not know the method. The sink does not follow a redirect.
+    if (status >= 500 && status !== 501) return "passing"
     return isRefusal(status) || (status >= 300 && status < 400) ? "setting" : undefined
   })
   yield* send(request)
-  return `the service responds to a request without results (status ${responded})`
+  return { status: responded, text: `the service responds to a request without results (status ${responded})` }
 }, Effect.scoped)
 
 // --- responses -------------------------------------------------------------------------------------------------------

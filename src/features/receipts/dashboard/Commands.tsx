@@ -5,7 +5,7 @@ import { mayUse, withQuery } from "../../../dashboard/state/api.ts"
 import { useLive } from "../../../dashboard/state/live.ts"
 import { texts } from "../../../dashboard/texts.ts"
 import { Field, type Fields, Form } from "../../../dashboard/widgets/Form.tsx"
-import { Alert } from "../../../dashboard/widgets/notices.tsx"
+import { Alert, InView } from "../../../dashboard/widgets/notices.tsx"
 import { Preview } from "../../../dashboard/widgets/Payload.tsx"
 import { Name, Paragraph, Time } from "../../../dashboard/widgets/Text.tsx"
 import type { ClientDetails } from "../../../manage/clients/api.ts"
@@ -34,6 +34,7 @@ const payloads = new Map<string, string>()
 
 export const Commands = ({ client, name }: ClientSectionProps) => {
   const [isOpen, setOpen] = useState(false)
+  const [sent, setSent] = useState<string>()
   const path = withQuery("receipts", { receiver: name.id, tenant: name.tenant, limit: `${maxShown}` })
   const { error, value: { missing, receipts = [] } = {} } = useLive<ReceiptsPage>(path)
   const maySend = mayUse("POST", "receipts") && (client !== undefined || isOpen)
@@ -48,6 +49,8 @@ export const Commands = ({ client, name }: ClientSectionProps) => {
     }, name.id)
     payloads.set(id, field("payload"))
     if (status === "no_subscribers") throw new Error(t.notSubscribed)
+    setOpen(false)
+    setSent(id)
   }
   return (
     <>
@@ -60,7 +63,7 @@ export const Commands = ({ client, name }: ClientSectionProps) => {
       {missing && <p class="note warn">{t.incomplete}</p>}
       {receipts.length > 0 && (
         <ol class="last-values" aria-label={t.title} aria-live="polite">
-          {receipts.map((view) => <Command key={view.id} view={view} />)}
+          {receipts.map((view) => <Command key={view.id} view={view} isNew={view.id === sent} />)}
         </ol>
       )}
     </>
@@ -99,7 +102,7 @@ const CommandForm = (
 }
 
 /** Other subscribers of the topic have got the command too, so their counts follow. */
-const Command = ({ view }: { readonly view: ReceiptView }) => {
+const Command = ({ isNew, view }: { readonly view: ReceiptView; readonly isNew: boolean }) => {
   const [own, payload] = [view.receivers?.find(({ kind }) => kind === "client"), payloads.get(view.id)]
   return own === undefined ? null : (
     <li>
@@ -115,6 +118,7 @@ const Command = ({ view }: { readonly view: ReceiptView }) => {
         <ChangeButtons view={view} of={own} />
       </div>
       {receiversOf(view) > 1 && <Paragraph class="quiet" of={t.all(countsText(view))} />}
+      {isNew && <InView />}
     </li>
   )
 }

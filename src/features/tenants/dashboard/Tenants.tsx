@@ -1,7 +1,7 @@
 // The list of tenants, or one tenant with its quotas and usage.
 import { useState } from "preact/hooks"
 import { AddAccount } from "../../../dashboard/access/Accounts.tsx"
-import { AddKey, NewSecret } from "../../../dashboard/access/Keys.tsx"
+import { AddKey, NewSecrets } from "../../../dashboard/access/Keys.tsx"
 import { AddUser } from "../../../dashboard/access/Users.tsx"
 import { fitsInPath, inPath, mayChange, withQuery } from "../../../dashboard/state/api.ts"
 import { change, useLive } from "../../../dashboard/state/live.ts"
@@ -86,7 +86,7 @@ const askToRemove = (path: string) =>
 const Tenant = ({ name }: { readonly name: string }) => {
   const path = `tenants/${inPath(name)}`
   const { error, value: tenant } = useLive<ShownTenant>(path)
-  const [key, setKey] = useState<AddedKey>()
+  const [keys, setKeys] = useState<ReadonlyArray<AddedKey>>([])
   return (
     <div class="part">
       <Details name={name}>
@@ -124,10 +124,10 @@ const Tenant = ({ name }: { readonly name: string }) => {
               <div class="row inset">
                 <AddUser tenant={name} />
                 <AddAccount tenant={name} />
-                <AddKey tenant={name} onAdded={setKey} />
+                <AddKey tenant={name} onAdded={(key) => setKeys((all) => [...all, key])} />
               </div>
             )}
-            <NewSecret of={key} />
+            <NewSecrets of={keys} />
           </>
         )}
       </Details>

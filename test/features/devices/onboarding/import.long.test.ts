@@ -206,8 +206,10 @@ it.skipIf(programAt("mosquitto_pub") === undefined)("the line for mosquitto_pub 
   const withTls = { host: "h", port: 8883, isTls: true, ca: "A\nB\n" }
   assert.strictEqual(
     tasmotaLines(withTls, { name: "p1", password: "a;b" }),
-    "Backlog MqttHost h; MqttPort 8883; SetOption103 1; SetOption132 1; Topic p1; MqttClient p1; MqttUser p1\nMqttPassword a;b"
+    "Backlog MqttHost h; MqttPort 8883; SetOption103 1; SetOption132 1; Topic p1; MqttUser p1\nMqttPassword a;b"
   )
+  // Tasmota resets a topic that equals the client id.
+  assert.include(tasmotaLines(withTls, { name: "p1", client_id: "p1" }), "SetOption132 1; MqttClient p1; MqttUser p1")
   assert.include(
     esphomeLines(withTls, { name: "no", password: "007" }),
     `"no"\n  password: "007"\n  certificate_authority: |\n    A\n    B`

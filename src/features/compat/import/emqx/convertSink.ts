@@ -1,6 +1,7 @@
 // Converts an action of EMQX that writes to a web service, a database or Kafka, with its connector, to a sink and a
 // template. Plain code without I/O.
 import { InputError } from "../../../../base/std/InputError.ts"
+import { maxPoolSize } from "../../../messageRules/index.ts"
 import { type Action, type ConvertedSink, payloadChange, tlsFilesOf } from "./Action.ts"
 import { kafkaSink } from "./convertKafka.ts"
 import type { Section } from "./Section.ts"
@@ -138,6 +139,19 @@ const types: ReadonlyArray<readonly [name: RegExp, convert: Convert]> = [
   [/^(?:kafka|confluent|azure_event_hub)_producer$/, kafkaSink]
 ]
 
-export const convertSink = (action: Action): ConvertedSink | InputError =>
-  types.find(([name]) => name.test(action.type))?.[1](action) ??
+const withPoolSize = (sink: ConvertedSink, { connector }: Action): ConvertedSink => {
+  const text = sink.settings["type"] === "kafka"
+    ? undefined
+    : connector.get("pool_size") ?? detailsOf(connector).get("pool_size")
+  const given = Number(text)
+  if (!Number.isInteger(given)) return sink
+  const pool_size = Math.max(1, Math.min(given, maxPoolSize))
+  const changes = pool_size === given ? [] : [`pool_size is ${pool_size}, the nearest value that a sink accepts`]
+  return { ...sink, settings: { ...sink.settings, pool_size }, changes: [...sink.changes, ...changes] }
+}
+
+export const convertSink = (action: Action): ConvertedSink | InputError => {
+  const sink = types.find(([name]) => name.test(action.type))?.[1](action) ??
     new InputError(`emqttd has no sink of the type ${action.type}`)
+  return sink instanceof InputError ? sink : withPoolSize(sink, action)
+}

@@ -6,7 +6,7 @@ import type { DryRunStep, SinkDryRun } from "../../../../manage/trials/api.ts"
 import { bounded, limited, named, settingsOf } from "../../../../manage/trials/dryRun.ts"
 import { openSink } from "../../openSink.ts"
 import type { SinkSettings } from "../../settings/sinks.ts"
-import { fullReason, type SinkFailed, type SinkHost } from "../../Sink.ts"
+import { type DoubtfulFinding, fullReason, type SinkFailed, type SinkHost } from "../../Sink.ts"
 import type { TemplateInvalid } from "../../template.ts"
 import type { SinkDraft, SinkTrialApi } from "./api.ts"
 
@@ -21,6 +21,9 @@ const dryRunSink = Effect.fnUntraced(function* (node: Needs, draft: SinkDraft) {
   return yield* trySink(limited(sink, settings), settings.node, draft.template)
 })
 
+const passed = (step: string, finding: string | DoubtfulFinding): DryRunStep =>
+  typeof finding === "string" ? { step, ok: true, text: finding } : { step, ok: true, is_doubtful: true, ...finding }
+
 /**
  * Tries a sink step by step: its settings, the way to its target, and the template of a message rule. No result is
  * written.
@@ -34,10 +37,10 @@ export const trySink = Effect.fnUntraced(function* (
   const step = <A, R>(
     name: string,
     work: Effect.Effect<A, SinkFailed | TemplateInvalid, R>,
-    textOf: (found: A) => string
+    findingOf: (found: A) => string | DoubtfulFinding
   ) =>
     work.pipe(
-      Effect.tap((found) => Effect.sync(() => steps.push({ step: name, ok: true, text: textOf(found) }))),
+      Effect.tap((found) => Effect.sync(() => steps.push(passed(name, findingOf(found))))),
       Effect.mapError((failure): DryRunStep => ({
         step: name,
         ok: false,

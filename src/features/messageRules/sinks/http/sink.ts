@@ -3,7 +3,7 @@
 import { Effect, Result } from "effect"
 import { headersOf } from "../../../../config/webSecrets.ts"
 import { type Envelope, fieldsJson, templateFields } from "../../Envelope.ts"
-import { type OpenSink, type SinkFailed, type Verdict, wrongSetting } from "../../Sink.ts"
+import { type DoubtfulFinding, type OpenSink, type SinkFailed, type Verdict, wrongSetting } from "../../Sink.ts"
 import { jsonOf } from "../../sql/Value.ts"
 import { isJsonTemplate, parseTemplate, type Template } from "../../template.ts"
 import { plainOrJson } from "../filledRaw.ts"
@@ -63,6 +63,14 @@ const webClassifier = (values: { readonly inUrl: boolean; readonly inHeaders: bo
   }
 }
 
+/** A service that takes only POST should refuse HEAD with 405 or 501, but many use another status. */
+const findingOf = ({ status, text }: { readonly status: number; readonly text: string }): string | DoubtfulFinding =>
+  status < 300 || status === 405 || status === 501 ? text : {
+    text,
+    advice: `Check ${status === 404 || status === 410 ? "the path in url" : "url and headers"}. ` +
+      "The test uses the method HEAD, which some services refuse although they take results."
+  }
+
 export const openSink: OpenSink = Effect.fnUntraced(function* (settings) {
   yield* needsUrl(settings)
   const table = `sinks.${settings.name}`
@@ -90,8 +98,7 @@ export const openSink: OpenSink = Effect.fnUntraced(function* (settings) {
     headers: headers.map(([name, { texts }]) => [name, texts.join("test")])
   }
   return {
-    // A service that takes only POST may refuse HEAD with any other status.
-    probe: probeHttp(settings, empty, (status) => status === 401 && !hasPlaceholders),
+    probe: Effect.map(probeHttp(settings, empty, (status) => status === 401 && !hasPlaceholders), findingOf),
     writer: (template) =>
       Result.map(parseTemplate(template), (body) => {
         const isWhole = template === "" || template.trim() === "${.}"

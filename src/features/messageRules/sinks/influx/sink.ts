@@ -105,7 +105,7 @@ export const openSink: OpenSink = Effect.fnUntraced(function* (settings) {
     // The server checks token and bucket first. Then some versions respond with 400, because there is no line.
     probe: Effect.flatMap(
       requestOf(settings.url, ""),
-      (empty) => probeHttp(settings, empty, (status) => status > 400)
+      (empty) => Effect.map(probeHttp(settings, empty, (status) => status > 400), ({ text }) => text)
     ),
     writer: (template) =>
       Result.map(parseLine(template), (line) => {
