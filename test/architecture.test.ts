@@ -342,6 +342,8 @@ describe("features", () => {
       ["cli/Emqttd.ts", "cli/start.ts", "app/startNode.ts"].flatMap((file) => loaded(file, /^features\//))
     )
     assert.sameMembers([...ofStart].filter((file) => !declaration.test(file) && !declaresRecords(file)), [
+      // The advice of an alert.
+      "features/devices/state/causes.ts",
       // Conditions of extensions.
       "features/homeAssistant/announced.ts",
       "features/plugins/ProgramPlugin.ts"

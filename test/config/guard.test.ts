@@ -52,6 +52,7 @@ describe("each setting that can be stored and takes a free text", () => {
     router: "copy_per_subscription",
     bridges: "client_id username password server_name alpn user local_status_topic remote_status_topic",
     "bridges.topics": "filter local_prefix remote_prefix",
+    "retain.expiry_by_topic": "filter",
     "rewrite.rules": "filter pattern to",
     "shared.groups": "name dead_letter_topic",
     "auto_subscribe.topics": "filter users zones",

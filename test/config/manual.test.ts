@@ -29,7 +29,7 @@ const manual = read("etc/all-settings.toml")
 const isSetting = /^#([a-z][a-z0-9_]* = )/
 /** There is no bridge by default, so the headers of their tables are comments too. */
 const isTableHeader =
-  /^#(\[{1,2}(?:bridges\.cloud|quotas\.|shared\.|rewrite\.|auto_subscribe\.|streams\.|message_rules\.|sinks\.|kafka_sources\.|channels\.|watches\.|payloads\.|jwt_issuers\.|plugin_settings\.))/
+  /^#(\[{1,2}(?:bridges\.cloud|quotas\.|shared\.|rewrite\.|retain\.|auto_subscribe\.|streams\.|message_rules\.|sinks\.|kafka_sources\.|channels\.|watches\.|payloads\.|jwt_issuers\.|plugin_settings\.))/
 const uncommented = manual.split("\n").map((line) => line.replace(isSetting, "$1").replace(isTableHeader, "$1"))
   .join("\n").replace(/^addresses = \[\]/m, 'addresses = ["mqtt://broker.invalid"]').replace(
     /^(filter|name|to) = ""/gm,
@@ -52,6 +52,7 @@ const complete: Settings = {
     ...defaultSettings.shared,
     groups: [{ name: "a", ackTimeoutMillis: Infinity, maxDeliveries: 0, deadLetterTopic: "" }]
   },
+  retain: { ...defaultSettings.retain, expiryByTopic: [{ filter: "a", expiryMillis: Infinity }] },
   rewrite: { rules: [{ action: "all", filter: "a", pattern: "", to: "a" }] },
   auto_subscribe: {
     topics: [{ filter: "a", qos: 0, noLocal: false, retainAsPublished: false, retainHandling: 0, users: [], zones: [] }]

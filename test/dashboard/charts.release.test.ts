@@ -157,7 +157,7 @@ describe("charts and streams in the page", patient, () => {
   })
 
   it("schedules, shows and cancels delayed messages", async () => {
-    await ui.open("Streams")
+    await ui.open("Queues")
     const card = ui.region("Delayed messages")
     const dialog = ui.page.getByRole("dialog")
     await device.subscribeAsync("pump/#", { qos: 1 })

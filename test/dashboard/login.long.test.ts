@@ -38,7 +38,7 @@ it("an operator logs in with a password, and stays logged in through a restart",
   await node.start(node.portFlags)
   await ui.sees("Health: ")
   await ui.page.reload()
-  await ui.open("Access")
+  await ui.open("Access", "Accounts")
   await ui.press("Add account")
   await ui.page.getByRole("dialog").getByLabel("Role").selectOption("viewer")
   await ui.confirm("Add account", { Name: "wall", Password: "on the wall" })
@@ -52,6 +52,7 @@ it("an operator logs in with a password, and stays logged in through a restart",
   await node.ask("users", "add", "lost", "--generate")
   for (const card of ["API keys", "Users"]) {
     const dialog = ui.page.getByRole("dialog")
+    await ui.open("Access", card)
     await ui.press("Delete", ui.region(card).getByRole("row").filter({ hasText: "lost" }))
     await dialog.getByLabel("It has leaked").check()
     await ui.press("Delete", dialog)
@@ -110,7 +111,7 @@ it("a dialog keeps its entries through a new login, but not for another user", p
     await ui.fill(ui.page, { Name: name, Password: "for people" }, "Log in")
     await ui.sees("Health: ")
   }
-  await ui.open("Access")
+  await ui.open("Access", "Accounts")
   await ui.press("Add account")
   await ui.enter({ Name: "wall", Password: "on the wall" }, dialog)
   await dialog.getByLabel("Role").selectOption("viewer")
@@ -172,7 +173,7 @@ it("a login works after HTTPS and in a new tab, and its cookie alone gives no ac
   await first.sees("Health: ")
   await first.close()
   const second = await openTab(url)
-  await second.open("Access")
+  await second.open("Access", "Accounts")
   await second.press("Add account")
   await second.confirm("Add account", { Name: "wall", Password: "on the wall" })
 

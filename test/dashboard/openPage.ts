@@ -94,9 +94,10 @@ export const openPage = async (browser, base: string, link = `${base}/`, { provi
     },
     details: region("Details"),
     level: (name: string) => page.getByRole("tree").getByText(name, { exact: true }),
-    open: async (part: string) => {
+    open: async (part: string, tab?: string) => {
       if (page.viewportSize().width < 800) await press("Menu")
       await press(part, page.getByRole("navigation"))
+      if (tab !== undefined) await press(tab, page.locator(".part > .switch"))
       await loaded()
     },
     /** Answers the dialog, and waits until the broker has made the change. */

@@ -223,7 +223,7 @@ bridges.cloud = { addresses = ["mqtt://127.0.0.1:${await freePort()}"], start = 
   it("names the number of clients before it bans a user", async () => {
     await broker.api("POST", "users", { name: "bob", password: "b" })
     const client = await broker.connect("bob-1", { username: "bob", password: "b" })
-    await ui.open("Access")
+    await ui.open("Access", "Bans")
     await ui.press("Add ban")
     await ui.page.getByLabel("Kind").selectOption("user")
     await ui.fill(ui.page.getByRole("dialog"), { Value: "bob" }, "Add ban")
@@ -253,10 +253,11 @@ bridges.cloud = { addresses = ["mqtt://127.0.0.1:${await freePort()}"], start = 
 
   it("lets a viewer log in with a new key, without payloads and without buttons that change something", async () => {
     await retain("safe", "the combination")
-    await ui.open("Access")
+    await ui.open("Access", "API keys")
     await ui.press("Add key")
     await ui.confirm("Add key", { Name: "guest" })
     const [, secret] = (await ui.region("API keys").locator("code").textContent()).split(":")
+    await ui.press("Copy", ui.region("API keys"))
     await ui.press("Log out")
     await ui.press("Use an API key")
     await ui.fill(ui.page, { "Key name": "guest", Secret: "wrong" }, "Log in")

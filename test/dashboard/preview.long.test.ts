@@ -66,7 +66,7 @@ describe("the preview of a change", patient, () => {
     await leave("vault")
     await broker.api("POST", "rules", { rule: { effect: "allow", topics: ["vault"] } })
     await broker.api("POST", "rules", { rule: { effect: "deny", topics: ["vault"] } })
-    await ui.open("Access")
+    await ui.open("Access", "Access rules")
     await ui.page.locator(".rule-actions").first().getByText("↓").click()
     await ui.sees("silences 1 subscription", dialog)
     await ui.confirm("Cancel")
@@ -75,11 +75,12 @@ describe("the preview of a change", patient, () => {
 
   it("warns an administrator of a ban of the own address, and of deleting the last account", async () => {
     await broker.api("POST", "accounts", { name: "ann", password: "a long password" })
-    await ui.open("Access")
+    await ui.open("Access", "Accounts")
     await ui.press("Delete", ui.region("Dashboard accounts"))
     await ui.press("Delete", dialog)
     await ui.sees("deletes the last account of an administrator", dialog)
     await ui.confirm("Cancel")
+    await ui.open("Access", "Bans")
     await ui.press("Add ban")
     await dialog.getByLabel("Kind").selectOption("address")
     await ui.fill(dialog, { Value: "127.0.0.0/8" }, "Add ban")

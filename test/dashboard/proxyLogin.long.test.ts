@@ -56,7 +56,7 @@ it("the person whom nginx names uses the dashboard, and other pages cannot", pat
   await become("Zoë", "ops")
   await ui.sees("Zoë · administrator", ui.page.getByRole("navigation"))
   assert.strictEqual(await ui.page.getByRole("button", { name: "Log out" }).count(), 0)
-  await ui.open("Access")
+  await ui.open("Access", "Accounts")
   await ui.press("Add account")
   await ui.confirm("Add account", { Name: "wall", Password: "on the wall" })
   assert.match(await node.ask("log", "audit"), /proxy Zoë/)

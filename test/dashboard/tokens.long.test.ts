@@ -12,10 +12,9 @@ it("the form of an issuer requires access rules, and tests a token", patient, as
   const ui = await openPage(browser, broker.url, await broker.loginLink(broker.url))
   const tester = ui.region("Test a token")
   const token = await provider.token({ acl: { all: ["own/#"] } })
-  await ui.open("Access")
-  const begin = "Let clients log in with tokens (JWT)"
-  await ui.sees(begin)
-  assert.notMatch(await ui.page.locator("main").innerText(), /issuer|claim/i)
+  await ui.open("Access", "Tokens")
+  const begin = "Add issuer"
+  await ui.sees("With an issuer, clients log in with tokens")
   await ui.press(begin)
   // The proposals of the form are no entries, so it closes without a question.
   await ui.press("Cancel")

@@ -37,7 +37,7 @@ it("an operator sets up single sign-on in its form, and people log in and out", 
   assert.notMatch(await ui.page.locator("main").innerText(), /sign-on/i)
 
   await ui.reopen(await node.loginLink())
-  await ui.open("Access")
+  await ui.open("Access", "Accounts")
   await ui.press("Single sign-on")
   await ui.sees(`${node.url}/sso/callback`, ui.page.getByRole("group", { name: "Redirect URI", exact: true }))
   const entries = { "Client ID": "dashboard", "Client secret": "secret-dashboard", Administrators: "admins" }
