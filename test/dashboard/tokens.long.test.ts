@@ -13,7 +13,7 @@ it("the form of an issuer requires access rules, and tests a token", patient, as
   const tester = ui.region("Test a token")
   const token = await provider.token({ acl: { all: ["own/#"] } })
   await ui.open("Access", "Tokens")
-  const begin = "Add issuer"
+  const begin = "Add an issuer"
   await ui.sees("With an issuer, clients log in with tokens")
   await ui.press(begin)
   // The proposals of the form are no entries, so it closes without a question.
