@@ -45,8 +45,19 @@ it("the bytes of a payload decide how it is shown", () => {
 
 it("the test client writes a PUBLISH as mqtt-packet does, and reads it wherever it is cut", () => {
   const message = { topic: "ä/b", payload: "x".repeat(200), qos: 2, retain: true }
-  const properties = { messageExpiryInterval: 70_000, userProperties: { unit: "°C" } }
-  const bytes = publishPacket(258, { ...message, expirySeconds: 70_000, userProperties: [["unit", "°C"]] })
+  const properties = {
+    messageExpiryInterval: 70_000,
+    responseTopic: "r",
+    correlationData: Buffer.from("ü"),
+    userProperties: { unit: "°C" }
+  }
+  const bytes = publishPacket(258, {
+    ...message,
+    responseTopic: "r",
+    correlationData: "ü",
+    expirySeconds: 70_000,
+    userProperties: [["unit", "°C"]]
+  })
   assert.deepStrictEqual([...bytes], [
     ...mqttPacket.generate({ cmd: "publish", messageId: 258, properties, ...message }, { protocolVersion: 5 })
   ])
@@ -56,7 +67,7 @@ it("the test client writes a PUBLISH as mqtt-packet does, and reads it wherever 
     assert.deepInclude(packets[0], {
       topic: "ä/b",
       identifier: 258,
-      properties: [["message_expiry_interval", "70000"], ["unit", "°C"]]
+      properties: [["message_expiry_interval", "70000"], ["response_topic", "r"], ["correlation_data", "ü"], ["unit", "°C"]]
     })
   }
 })

@@ -113,13 +113,17 @@ bridges.cloud = { addresses = ["mqtt://127.0.0.1:${await freePort()}"], start = 
       Devices: ["Devices"],
       Topics: ["Topics"],
       "Try it": ["Messages"],
-      Access: ["Users", "Access rules", "Bans"],
+      Access: ["Users"],
       Plugins: ["Plugins"],
       Log: ["Log"]
     }
     for (const part of parts) {
       await ui.open(part)
       await check(...showing[part] ?? [])
+    }
+    for (const tab of ["Access rules", "Bans"]) {
+      await ui.open("Access", tab)
+      await check(tab)
     }
     await ui.show("cluster")
     await ui.sees("Add a node")

@@ -50,6 +50,8 @@ it("shows queues and a stream page by page, and deletes queued messages", patien
     await check(name)
     await ui.press("Delete", queue)
     await ui.confirm("Delete")
+    // A table keeps its rows in their places below the pointer.
+    await page.mouse.move(0, 0)
     await queue.getByText("jobs/binary").waitFor({ state: "detached" })
     await queue.getByRole("searchbox").fill("jobs/usual")
     await ui.press("Delete matching…", queue)

@@ -1,14 +1,14 @@
 // Shows, describes, exports and changes the stored settings.
 import { Effect, Record, Result, Schema } from "effect"
 import { HttpServerResponse } from "effect/http"
-import { isAbsolute, relative } from "node:path"
+import { isAbsolute, relative, resolve, sep } from "node:path"
 import { ascending } from "../../base/std/collections.ts"
 import { type Catalog, catalogOf } from "../../config/Catalog.ts"
 import { commonTasks } from "../../config/settingsByTask.ts"
 import { listSettings } from "../../config/listSettings.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { settingsTree, treeToToml } from "../../config/renderSettings.ts"
-import { assignmentSource, mergeTrees, type Tree, valueAt } from "../../config/SettingsSource.ts"
+import { assignmentSource, isTree, mergeTrees, type Tree, valueAt } from "../../config/SettingsSource.ts"
 import { hidden } from "../../config/shownAddress.ts"
 import { settingAt, settingsOf } from "../../config/stored/keys.ts"
 import type { Revision, StoredValues } from "../../config/stored/Revision.ts"
@@ -169,11 +169,14 @@ const wholePaths = (base: LoadedSettings, values: StoredValues): Tree => {
   if (Result.isFailure(loaded)) return {}
   const tree = settingsTree(loaded.success.settings)
   const { dataDir } = base.settings.node
-  const asWritten = (file: string) => isAbsolute(file) && !isAbsolute(dataDir) ? relative(".", file) : file
+  const asWritten = (value: unknown): unknown => {
+    if (Array.isArray(value)) return value.map(asWritten)
+    if (isTree(value)) return Record.map(value, asWritten)
+    const isInDataDir = typeof value === "string" && value.startsWith(resolve(dataDir) + sep)
+    return isInDataDir && !isAbsolute(dataDir) ? relative(".", value) : value
+  }
   return assignmentSource([...valuesInEffect(base, values).keys()].flatMap((key) => {
     const [use, path] = [settingAt(catalogOf(base.settings), key)?.codec.use, key.split(".")]
-    return use !== undefined && "mapPaths" in use
-      ? [{ path, value: use.mapPaths(valueAt(tree, path), asWritten), origin: "" }]
-      : []
+    return use !== undefined && "mapPaths" in use ? [{ path, value: asWritten(valueAt(tree, path)), origin: "" }] : []
   })).tree
 }

@@ -156,7 +156,7 @@ const plotOptions = ({ axes, curves, element, lanes, span }: PlotSettings): uPlo
     const stroke = colour(`curve-${at}`)
     const scale = axes[at] ?? "left"
     // One interval alone has no band, so its minimum and maximum get dots.
-    const edge = { scale, stroke, width: 0, points: { show: false, size: 5, width: 1, filter: loneValues } }
+    const edge = { scale, stroke, width: 0, points: { show: false, size: 5, fill: stroke, filter: loneValues } }
     return [{ scale, stroke, width: 1.75, points: { size: 5, fill: stroke, filter: endsOfLines } }, edge, edge]
   }
 

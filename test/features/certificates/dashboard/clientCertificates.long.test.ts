@@ -25,9 +25,9 @@ it.skipIf(chromiumMissing !== undefined)("the page issues and revokes a client c
   await ui.press("Issue certificate", card)
   await ui.confirm("Issue certificate", { Name: "meter-17" })
   const [cert, key] = [await ui.download("Download meter-17.crt"), await ui.download("Download meter-17.key")]
-  const command: string = await card.locator(".command code").first().textContent()
-  const set = Object.fromEntries(command.split(" ").slice(4).map((pair) => pair.split("=")))
-  await broker.api("PATCH", "config", { set: { ...set, "listeners.tls.authentication": ["certificate"] } })
+  await ui.press("Require these certificates", card)
+  await ui.confirm("Require these certificates")
+  await ui.sees("requires these certificates", card)
   const connect = () => mqtt.connectAsync(`mqtts://127.0.0.1:${port}`, { ca, cert, key, reconnectPeriod: 0 }, false)
   const client = await connect()
   await ui.sees("valid", card)

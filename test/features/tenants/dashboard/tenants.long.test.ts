@@ -43,6 +43,7 @@ describe("tenants in the dashboard", patient, () => {
     await ui.press("Type my own")
     await ui.confirm("Add user", { Name: "dev1", Password: password })
     await ui.press("Add account")
+    await ui.page.getByRole("dialog").getByLabel("Role").selectOption("administrator")
     await ui.confirm("Add account", { Name: "ann", Password: password })
 
     await broker.api("POST", "tenants", { name: "globex" })
@@ -103,6 +104,7 @@ describe("tenants in the dashboard", patient, () => {
       "Alerts",
       "Devices",
       "Topics",
+      "Queues",
       "Streams",
       "Dead letters",
       "Try it",
