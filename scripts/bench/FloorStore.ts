@@ -1,4 +1,4 @@
-// The least that a server on Bun has to do to store messages, for floor.ts: a log with paced syncs, which it never
+// The least that a server on Bun has to do to store messages, for floor.ts: a log with syncs, which it never
 // reads. With a rule, it stores the result of `SELECT topic, payload, timestamp`, and writes it to a file too.
 import { isUtf8 } from "node:buffer"
 import * as fs from "node:fs"
@@ -12,29 +12,29 @@ const logBytes = 6 * 2 ** 20
 
 const synced = fs.constants.O_WRONLY | fs.constants.O_CREAT | fs.constants.O_DSYNC
 
-export class FloorStore<Client> {
+export class FloorStore {
   private readonly log: number
   private readonly file: number | undefined
-  private readonly acknowledge: (client: Client, identifier: number) => void
+  private readonly isPaced: boolean
   private open = Buffer.alloc(logBytes / 2)
   private spare = Buffer.alloc(logBytes / 2)
   private openBytes = 0
   private position = 0
-  private waiting: Array<readonly [Client, number]> = []
+  private waiting: Array<() => void> = []
   private lines = ""
   private isWriting = false
   private beganAt = 0
   private timer: ReturnType<typeof setTimeout> | undefined
 
-  constructor(folder: string, hasRule: boolean, acknowledge: (client: Client, identifier: number) => void) {
+  constructor(folder: string, { hasRule, isPaced }: { readonly hasRule: boolean; readonly isPaced: boolean }) {
     fs.writeFileSync(`${folder}/log`, Buffer.alloc(logBytes), { flush: true })
     this.log = fs.openSync(`${folder}/log`, synced)
     this.file = hasRule ? fs.openSync(`${folder}/out.jsonl`, synced | fs.constants.O_APPEND) : undefined
-    this.acknowledge = acknowledge
+    this.isPaced = isPaced
   }
 
-  /** The PUBLISH has QoS 1, and bytes[topicEnd..end) are its identifier and its payload. */
-  add(client: Client, topic: string, bytes: Buffer, [start, topicEnd, end]: readonly [number, number, number]): void {
+  /** bytes[topicEnd..end) are the identifier and the payload of a PUBLISH. Calls `done` after the sync. */
+  add(topic: string, bytes: Buffer, [start, topicEnd, end]: readonly [number, number, number], done: () => void): void {
     if (this.file === undefined) this.openBytes += bytes.copy(this.open, this.openBytes, start, end)
     else {
       const data = bytes.subarray(topicEnd + 2, end)
@@ -44,14 +44,14 @@ export class FloorStore<Client> {
       if (this.lines === "") setTimeout(this.writeFile, fileMillis, this.file)
       this.lines += line
     }
-    const count = this.waiting.push([client, bytes.readUInt16BE(topicEnd)])
+    const count = this.waiting.push(done)
     if (count === 1 || count === manyMessages) this.plan()
   }
 
   private plan(): void {
     if (this.isWriting || this.waiting.length === 0) return
     clearTimeout(this.timer)
-    if (this.waiting.length >= manyMessages) setImmediate(this.commit)
+    if (!this.isPaced || this.waiting.length >= manyMessages) setImmediate(this.commit)
     else this.timer = setTimeout(this.commit, Math.max(1, this.beganAt + commitDelayMillis - performance.now()))
   }
 
@@ -66,7 +66,7 @@ export class FloorStore<Client> {
     if (this.position + openBytes > logBytes) this.position = 0
     fs.write(this.log, open, 0, openBytes, this.position, (error) => {
       if (error !== null) throw error
-      for (const [client, identifier] of waiting) this.acknowledge(client, identifier)
+      for (const done of waiting) done()
       this.position += openBytes
       this.isWriting = false
       this.plan()

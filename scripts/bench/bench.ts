@@ -14,6 +14,7 @@ import { syncRate } from "./ordinaryLoad.ts"
 import {
   asHeadline,
   connectRows,
+  everydayRows,
   fleetRows,
   headline,
   moreRows,
@@ -42,13 +43,14 @@ const quick = (process.env["QUICK"] ?? "") !== ""
 const runs = numberFrom("RUNS", quick ? 1 : 3)
 const seconds = numberFrom("SECS", quick ? 1 : 3)
 const warmup = numberFrom("WARMUP", 1.5)
-const part = (["ordinary", "connect", "more", "fleet"] as const).find((name) => name === process.argv[2])
+const part = (["ordinary", "connect", "more", "everyday", "fleet"] as const).find((name) => name === process.argv[2])
 const target = part === undefined ? "bench" : `bench WHAT=${part}` as const
 const rowsOf = {
   "bench": headline,
   "bench WHAT=ordinary": ordinaryRows,
   "bench WHAT=connect": connectRows,
   "bench WHAT=more": moreRows,
+  "bench WHAT=everyday": everydayRows,
   "bench WHAT=fleet": fleetRows
 }
 
@@ -82,6 +84,9 @@ const measure = async (scenario: Scenario, broker: Broker): Promise<Result> => {
     try {
       if (load[0] === "churn" && scenario.isCold !== true) {
         await runLoadGenerator([...load, "--secs", String(Math.ceil(warmupSeconds))], running)
+      }
+      for (let run = 0; run < (scenario.warmupRuns ?? 0); run++) {
+        await runLoadGenerator([...args, "--prefix", `warm${run}`], running)
       }
       const syncs = scenario.stores === undefined ? NaN : syncRate(warmupSeconds, runSeconds)
       const result = await (load === "subscribe" ? runSubscribeProbe(running.port) : runLoadGenerator(args, running))
@@ -129,6 +134,9 @@ const method = (): string => {
     return `${medians}, and one run each with TLS and with chosen passwords; brokers in turn, MQTT 3.1.1`
   }
   const others = "The other brokers need less warm-up"
+  if (part === "everyday") {
+    return `${lasting(0, 5)}. A load with a fixed number of messages first runs two or three times on other topics`
+  }
   if (part === "ordinary") return `${lasting(6, 20)}; 64-byte payloads, MQTT 3.1.1. ${others}`
   if (part === "connect") return `${lasting(20, 10)}. ${others}. \`new-churn\` has none, and takes ${seconds} s`
   return `${lasting(0, 0)}; 64-byte payloads, MQTT 3.1.1. ` +

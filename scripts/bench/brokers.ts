@@ -10,7 +10,15 @@ import * as path from "node:path"
 import { RabbitMq } from "../../test/support/RabbitMq.ts"
 import { freePort } from "../freePort.ts"
 import { storingSettings } from "./ordinaryLoad.ts"
-import { benchUser, type Keeping, type Scenario, type Stores, type Transport, type Users } from "./scenarios.ts"
+import {
+  benchUser,
+  everydayRows,
+  type Keeping,
+  type Scenario,
+  type Stores,
+  type Transport,
+  type Users
+} from "./scenarios.ts"
 
 export const projectRoot = path.resolve(import.meta.dirname, "../..")
 
@@ -379,13 +387,14 @@ const rabbitmq = (program: string): Broker => {
 const floor: Broker = {
   id: "floor",
   title: "floor on Bun",
-  takesPart: ({ keeping, load, transport, users, workers }) =>
-    (keeping ?? users ?? transport) === undefined && load !== "restart" &&
-    (workers === undefined ? load[0] !== "retain" : load[0] === "pubsub"),
-  start: async ({ stores, workers = 1 }) => {
+  takesPart: ({ id, keeping, load, transport, users, workers }) =>
+    everydayRows.includes(id) || (keeping ?? users ?? transport) === undefined && load !== "restart" &&
+      (workers === undefined ? load[0] !== "retain" : load[0] === "pubsub"),
+  start: async ({ keeping, stores, workers = 1 }) => {
     const [port, folder] = [await freePort(), scratchFolder()]
     const command = [process.execPath, path.join(import.meta.dirname, "floor.ts"), `${port}`, `${workers}`, folder]
     if (stores !== undefined) command.push(stores === "rule" ? "--rule" : "--log")
+    if (keeping === "kept") command.push("--keep")
     const running = await startProcess(command, port, folder)
     if (workers > 1) await pause(300) // one worker listens, and the others have got the same signal to do so
     return running

@@ -51,6 +51,13 @@ const benchmarks = new Map(Object.entries<Benchmark>({
     variables: "RUNS=3 SECS=3",
     command: ["scripts/bench/bench.ts", "more"]
   },
+  everyday: {
+    does: "measure large, retained and queued messages beside other brokers, into docs/reference/benchmarks.md",
+    variables: "RUNS=5 SECS=3",
+    needs: "executable",
+    command: ["scripts/bench/bench.ts", "everyday"],
+    defaults: { ...onExecutable, RUNS: "5" }
+  },
   fleet: {
     does: "measure a fleet that returns after a restart, into docs/reference/benchmarks.md",
     variables: "RUNS=3 DEVICES=10000 ONLY=fleet,tls-fleet,chosen-fleet,es256-fleet,rs256-fleet",

@@ -1,7 +1,9 @@
-// The floor of `make bench`: the least that a server on Bun has to do for the load generator. It speaks MQTT 3.1.1,
+// The floor of `make bench`: the least that a server on Bun has to do for the load generator. It speaks MQTT 3.1.1 and 5,
 // checks nothing, keeps no state of deliveries and has no limits. It shows what the runtime and the kernel cost.
-//   bun floor.ts PORT [WORKERS FOLDER] [--log | --rule]
-// With one of these options, a single process stores each QoS 1 message in FOLDER before its PUBACK (FloorStore.ts).
+//   bun floor.ts PORT [WORKERS FOLDER] [--log | --rule | --keep]
+// With --log and --rule, a single process stores each QoS 1 message in FOLDER before its PUBACK (FloorStore.ts).
+// With --keep, it syncs at once what a broker with persistent sessions must: a retained message, a message without a
+// connected subscriber, and each step of QoS 2.
 // Workers share the port, and forward SUBSCRIBE and PUBLISH over Unix sockets in FOLDER. A PUBACK waits for no other
 // worker. They serve only pairs: each filter has one subscriber, which stays.
 import type { Socket, SocketHandler } from "bun"
@@ -17,6 +19,7 @@ interface Client {
   readonly isLink: boolean
   readonly address: string
   id: string
+  isVersion5: boolean
   readonly filters: Array<string>
   /** The start of an incomplete packet. */
   begun: Buffer | undefined
@@ -28,15 +31,15 @@ type Connection = Socket<Client>
 
 const [port = "", workers = "1", folder = "", own] = process.argv.slice(2).filter((word) => !word.startsWith("--"))
 const hasRule = process.argv.includes("--rule")
-const store = hasRule || process.argv.includes("--log")
-  ? new FloorStore<Connection>(folder, hasRule, (socket, identifier) => acknowledge(socket, 0x40, identifier))
-  : undefined
+const store = hasRule || process.argv.includes("--log") ? new FloorStore(folder, { hasRule, isPaced: true }) : undefined
+const kept = process.argv.includes("--keep") ? new FloorStore(folder, { hasRule, isPaced: false }) : undefined
 
 const noBytes = Buffer.alloc(0)
 const clients = new Map<string, Connection>()
 const subscribers = new Map<string, Array<Connection>>()
 const wildFilters = new Set<string>()
 const filtersOfTopic = new Map<string, ReadonlyArray<string>>()
+const retained = new Map<string, Buffer>()
 const links: Array<Connection> = []
 let unflushed: Array<Connection> = []
 let turn = 0
@@ -72,7 +75,8 @@ const acknowledge = (socket: Connection, header: number, identifier: number): vo
 
 const subscribe = (socket: Connection, bytes: Buffer, start: number, body: number, end: number): void => {
   const suback = [bytes[body] ?? 0, bytes[body + 1] ?? 0]
-  for (let at = body + 2; at < end; at++) {
+  if (socket.data.isVersion5) suback.push(0)
+  for (let at = body + suback.length; at < end; at++) {
     const filter = bytes.toString("latin1", at + 2, at += 2 + bytes.readUInt16BE(at))
     if (subscribers.get(filter)?.push(socket) === undefined) subscribers.set(filter, [socket])
     if (filter.includes("+") || filter.includes("#")) wildFilters.add(filter)
@@ -86,9 +90,8 @@ const subscribe = (socket: Connection, bytes: Buffer, start: number, body: numbe
   socket.write(Buffer.from([0x90, ...length < 128 ? [length] : [length | 128, length >> 7], ...suback]))
 }
 
-const publish = (socket: Connection, bytes: Buffer, start: number, body: number, end: number): void => {
-  const topicEnd = body + 2 + bytes.readUInt16BE(body)
-  const topic = bytes.toString("latin1", body + 2, topicEnd)
+/** Returns false if the topic has no subscriber. */
+const forward = (topic: string, bytes: Buffer, start: number, end: number): boolean => {
   let filters = filtersOfTopic.get(topic)
   if (filters === undefined) {
     const wild = [...wildFilters].filter((filter) => matches(parseSharedFilter(filter)?.filter ?? filter, topic))
@@ -100,28 +103,57 @@ const publish = (socket: Connection, bytes: Buffer, start: number, body: number,
     if (member !== undefined) send(member, bytes, start, end)
     else for (const one of sockets) send(one, bytes, start, end)
   }
-  const qos = ((bytes[start] ?? 0) >> 1) & 3
-  if (qos === 1 && store !== undefined) store.add(socket, topic, bytes, [start, topicEnd, end])
-  else if (qos > 0 && !socket.data.isLink) acknowledge(socket, qos === 1 ? 0x40 : 0x50, bytes.readUInt16BE(topicEnd))
+  return filters.length > 0
+}
+
+const publish = (socket: Connection, bytes: Buffer, start: number, body: number, end: number): void => {
+  const topicEnd = body + 2 + bytes.readUInt16BE(body)
+  const topic = bytes.toString("latin1", body + 2, topicEnd)
+  const header = bytes[start] ?? 0
+  const qos = (header >> 1) & 3
+  const identifier = qos === 0 ? 0 : bytes.readUInt16BE(topicEnd)
+  if (kept !== undefined && qos === 2) {
+    return kept.add(topic, bytes, [start, topicEnd, end], () => {
+      forward(topic, bytes, start, end)
+      acknowledge(socket, 0x50, identifier)
+    })
+  }
+  const isRetained = (header & 1) === 1
+  if (isRetained) retained.set(topic, bytes.subarray(start, end))
+  const log = forward(topic, bytes, start, end) && !isRetained ? store : store ?? kept
+  if (qos === 1 && log !== undefined) {
+    log.add(topic, bytes, [start, topicEnd, end], () => acknowledge(socket, 0x40, identifier))
+  } else if (qos > 0 && !socket.data.isLink) acknowledge(socket, qos === 1 ? 0x40 : 0x50, identifier)
+}
+
+/** Responds to PUBREC and PUBREL. */
+const nextStep = (socket: Connection, header: number, bytes: Buffer, body: number): void => {
+  const identifier = bytes.readUInt16BE(body)
+  if (kept === undefined) acknowledge(socket, header, identifier)
+  else kept.add("", bytes, [body, body, body + 2], () => acknowledge(socket, header, identifier))
+}
+
+const connect = (socket: Connection, bytes: Buffer, body: number): void => {
+  const isVersion5 = socket.data.isVersion5 = bytes[body + 6] === 5
+  const at = body + 10 + (isVersion5 ? 1 + (bytes[body + 10] ?? 0) : 0)
+  clients.set(socket.data.id = bytes.toString("latin1", at + 2, at + 2 + bytes.readUInt16BE(at)), socket)
+  socket.write(isVersion5 ? connack5 : connack)
 }
 
 const connack = Buffer.from([0x20, 2, 0, 0])
+const connack5 = Buffer.from([0x20, 3, 0, 0, 0])
 const pingresp = Buffer.from([0xd0, 0])
 
 const handle = (socket: Connection, bytes: Buffer, start: number, body: number, end: number): unknown => {
   switch ((bytes[start] ?? 0) >> 4) {
     case PacketType.Connect:
-      clients.set(
-        socket.data.id = bytes.toString("latin1", body + 12, body + 12 + bytes.readUInt16BE(body + 10)),
-        socket
-      )
-      return socket.write(connack)
+      return connect(socket, bytes, body)
     case PacketType.Publish:
       return publish(socket, bytes, start, body, end)
     case PacketType.Pubrec:
-      return acknowledge(socket, 0x62, bytes.readUInt16BE(body))
+      return nextStep(socket, 0x62, bytes, body)
     case PacketType.Pubrel:
-      return acknowledge(socket, 0x70, bytes.readUInt16BE(body))
+      return nextStep(socket, 0x70, bytes, body)
     case PacketType.Subscribe:
       return subscribe(socket, bytes, start, body, end)
     case PacketType.Unsubscribe:
@@ -161,7 +193,16 @@ const leave = (socket: Connection): void => {
 const handlers = (isLink: boolean): SocketHandler<Client> => ({
   open: (socket) => {
     const address = `${socket.remoteAddress}:${socket.remotePort}`
-    socket.data = { isLink, address, id: "", filters: [], begun: undefined, out: noBytes, outBytes: 0 }
+    socket.data = {
+      isLink,
+      address,
+      id: "",
+      isVersion5: false,
+      filters: [],
+      begun: undefined,
+      out: noBytes,
+      outBytes: 0
+    }
     if (isLink) links.push(socket)
   },
   data: receive,

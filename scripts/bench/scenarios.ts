@@ -47,6 +47,8 @@ export interface Scenario {
   readonly workers?: number
   /** The least warm-up of emqttd and RabbitMQ. The brokers in C and C++ and the small floor need less. */
   readonly warmupSeconds?: number
+  /** How often a load without `--secs` runs on other topics before it is measured. */
+  readonly warmupRuns?: number
   /** The least length of a run. */
   readonly seconds?: number
   /** The most runs, for a scenario that takes long. */
@@ -136,7 +138,27 @@ const offline = (id: string, storage: string, keeping: Keeping): Scenario => ({
   keeping,
   load: ["offline", ..."--conns 1000 --count 100 --qos 1 --window 100 --leave".split(" ")],
   timed: false,
-  figures: [{ key: "store_per_s", title: "messages stored per second", better: "higher", unit: "" }]
+  warmupRuns: 2,
+  figures: [storedPerSecond(0.5)]
+})
+
+const storedPerSecond = (least: number): Figure => ({
+  key: "store_per_s",
+  title: "messages stored per second",
+  better: "higher",
+  unit: "",
+  bar: times(least)
+})
+
+const pictures = (id: string, sessions: "persistent" | "clean", least: number): Scenario => ({
+  ...pubsub(
+    id,
+    `10 pairs, QoS 1, 64 KiB, ${sessions} sessions`,
+    `--pubs 10 --subs 10 --qos 1 --size 65536 --window 2 --outstanding 2${sessions === "clean" ? "" : " --persistent"}`,
+    times(least)
+  ),
+  ...sessions === "persistent" && { keeping: "kept" },
+  warmupSeconds: 5
 })
 
 const durable = (id: string, storage: string, keeping: Keeping): Scenario => ({
@@ -300,7 +322,7 @@ const single: ReadonlyArray<Scenario> = [
     "shared",
     "fan-in, 1,000 to a shared group of 4, QoS 0",
     "--layout shared --pubs 1000 --subs 4 --outstanding 2",
-    times(1.5)
+    times(1.2)
   ),
   pubsub(
     "wildcard",
@@ -313,6 +335,27 @@ const single: ReadonlyArray<Scenario> = [
   // and FlashMQ keep it in memory.
   durable("durable", "on disk", "kept"),
   durable("durable-off", "in memory", "nothing"),
+  pictures("pictures", "persistent", 0.7),
+  pictures("pictures-clean", "clean", 1),
+  {
+    ...pubsub(
+      "qos2-single",
+      "one QoS 2 message at a time to a persistent session, MQTT 5",
+      "--qos 2 --window 1 --outstanding 1 --v5 --persistent"
+    ),
+    keeping: "kept",
+    warmupSeconds: 5,
+    figures: [{ key: "delivered_per_s", title: "messages per second", better: "higher", unit: "", bar: times(0.25) }]
+  },
+  {
+    id: "retain",
+    title: "100,000 new retained messages, on disk",
+    keeping: "kept",
+    load: ["retain", ..."--count 100000 --qos 1 --window 100 --leave".split(" ")],
+    timed: false,
+    warmupRuns: 2,
+    figures: [storedPerSecond(0.4)]
+  },
   offline("offline", "on disk", "kept"),
   offline("offline-off", "in memory", "nothing"),
   {
@@ -457,7 +500,8 @@ const single: ReadonlyArray<Scenario> = [
     title: "100,000 subscriptions, 10 in a packet",
     load: ["subs", ..."--count 100000 --conns 100 --batch 10 --wild 20 --secs 0.1".split(" ")],
     timed: false,
-    figures: [{ key: "subscribe_per_s", title: "added per second", better: "higher", unit: "", bar: times(0.8) }]
+    warmupRuns: 3,
+    figures: [{ key: "subscribe_per_s", title: "added per second", better: "higher", unit: "", bar: times(1) }]
   },
   {
     id: "drain",
@@ -601,7 +645,6 @@ export const headline: ReadonlyArray<string> = [
   "qos1",
   "idle",
   "durable",
-  "offline",
   "workers-qos0",
   "workers-qos1",
   "workers-sparse",
@@ -621,6 +664,17 @@ export const moreRows: ReadonlyArray<string> = [
   "latency",
   "retained",
   "cluster-qos1"
+]
+
+/** The rows of `make bench WHAT=everyday`. */
+export const everydayRows: ReadonlyArray<string> = [
+  "pictures",
+  "pictures-clean",
+  "retain",
+  "offline",
+  "qos2-single",
+  "subscriptions",
+  "shared"
 ]
 
 /** The rows of `make bench WHAT=fleet`. */
