@@ -358,12 +358,11 @@ export class Message implements Frame, PublishBytes {
 
   /**
    * Call this before you keep a message. A kept message must not keep a large read buffer in memory, so the bytes are
-   * copied if the buffer is much larger than the message. Cheap if no copy is needed.
+   * copied if the message is less than half of it. Cheap if no copy is needed.
    */
   detach(): void {
-    const size = this.end - this.start
-    const unused = this.buffer.length - size
-    if (this.buffer.length > 4096 && (unused > size || unused > 32_768)) this.compact()
+    const { length } = this.buffer
+    if (length > 4096 && length > 2 * (this.end - this.start)) this.compact()
   }
 
   /** Like `detach`, but it leaves no other bytes in the buffer. */

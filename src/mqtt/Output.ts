@@ -32,6 +32,11 @@ export class Output {
     this.position += end - start
   }
 
+  /** A range is no longer in use. If it is the last one, the next write reuses its memory, which the processor has cached. */
+  giveBack(buffer: Buffer, start: number, end: number): void {
+    if (buffer === this.buffer && end === this.position) this.position = start
+  }
+
   /** Call this only when no range is in use: the next writes overwrite the same memory. */
   clear(): void {
     this.position = 0

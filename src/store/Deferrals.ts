@@ -7,14 +7,20 @@
 // is on disk.
 import type { Scheduler } from "../base/otp/Scheduler.ts"
 
-/** A PUBACK is prompt if it comes within this time, and before the end of the commit. In ms. */
-export const promptMillis = 1
+export const smallCommitMillis = 1
+
+/**
+ * A PUBACK is prompt if it comes before the end of the commit, and within about the time that the commit of a batch with
+ * these bytes would take, in ms. To wait that long for it costs at most as much as to commit at once.
+ */
+export const promptMillis = (batchBytes: number): number => Math.min(20, smallCommitMillis + (batchBytes >> 15))
 
 /** The deliveries of one PUBLISH, or of one frame from a peer. */
 export class Deferral {
   /** `Batches.changes` before the first of them. */
   readonly from: number
   readonly madeAt: number
+  promptMillis = 0
   unacknowledged = 0
   /** The deliveries without a prompt PUBACK, whether that has counted or not. */
   notPrompt = 0
@@ -29,6 +35,11 @@ export class Deferral {
   constructor(from: number, now: number) {
     this.from = from
     this.madeAt = now
+  }
+
+  /** True if its publisher waits for it no longer. */
+  get isOver(): boolean {
+    return this.unacknowledged === 0 || this.waiter === null
   }
 
   acknowledged(): void {

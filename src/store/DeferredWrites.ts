@@ -25,6 +25,10 @@ export class DeferredWrites {
     this.tickSoon = tickSoon
   }
 
+  get promptMillis(): number {
+    return promptMillis(this.batches.open.bytes)
+  }
+
   /** The last change is a QoS 1 delivery to a connected client. */
   expectPuback(delivery: DurableDelivery): void {
     delivery.deferral = this.collecting ??= new Deferral(this.batches.changes - 1, this.batches.scheduler.now)
@@ -44,6 +48,7 @@ export class DeferredWrites {
       return null
     }
     deferral.waiter = waiter
+    deferral.promptMillis = this.promptMillis
     this.ofOpenBatch ??= new Deferrals(batches.scheduler, this.commit)
     this.ofOpenBatch.add(deferral)
     if (millis === 0 || batches.isHalfFull) return deferral
@@ -83,7 +88,7 @@ export class DeferredWrites {
     // A message that is not deferred is stored here, or at its source, such as the queue of a shared group.
     const isDeferred = deferral !== null && deferral.waiter !== null && batch > committed
     if (!isDeferred) this.endedIn = this.olderEndedIn = number
-    else if (isPuback && scheduler.now - deferral.madeAt <= promptMillis) deferral.notPrompt--
+    else if (isPuback && scheduler.now - deferral.madeAt <= deferral.promptMillis) deferral.notPrompt--
     if (isDeferred && batch === number) this.ofOpenBatch?.ended(!counts)
   }
 

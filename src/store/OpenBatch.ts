@@ -17,8 +17,9 @@ import { recordedId } from "./messageId.ts"
 import { contentOf, contentWithOwner } from "./storedMessage.ts"
 
 const noIdentifiers: ReadonlyArray<number> = []
-/** Number of finished deliveries at which the arrays are compacted. */
+/** The arrays are compacted when half of the deliveries have finished, and these are many or the batch is large. */
 const compactFromCancelled = 1_024
+const compactFromBytes = 256 * 1024
 /**
  * The estimated size of a row without its texts and bytes. It accounts for memory and for the event loop's work at the
  * commit.
@@ -130,7 +131,8 @@ export class OpenBatch {
     invariant(delivery.recorded.users > 0, "a message has a user for each of its deliveries")
     delivery.recorded.users--
     this.bytes -= rowBytes
-    if (++this.cancelled < compactFromCancelled || this.cancelled * 2 < this.deliveries.length) return
+    if (++this.cancelled * 2 < this.deliveries.length) return
+    if (this.cancelled < compactFromCancelled && this.bytes < compactFromBytes) return
     this.cancelled = 0
     this.deliveries = this.deliveries.filter((one) => !one.done)
     this.messages = this.messages.filter(({ message, recorded }) => {

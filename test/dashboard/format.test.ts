@@ -67,7 +67,10 @@ it("the test client writes a PUBLISH as mqtt-packet does, and reads it wherever 
     assert.deepInclude(packets[0], {
       topic: "ä/b",
       identifier: 258,
-      properties: [["message_expiry_interval", "70000"], ["response_topic", "r"], ["correlation_data", "ü"], ["unit", "°C"]]
+      properties: [["message_expiry_interval", "70000"], ["response_topic", "r"], ["correlation_data", "ü"], [
+        "unit",
+        "°C"
+      ]]
     })
   }
 })

@@ -8,12 +8,11 @@ import { createServer } from "node:http"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { ChannelsApi } from "../../src/features/alerts/channels/api.ts"
-import { defineApi } from "../../src/manage/Api.ts"
 import { ConfigApi } from "../../src/manage/config/api.ts"
 import { type ApiCall, NodeClient } from "../../src/manage/ctl/NodeClient.ts"
 import { freePort } from "../support/freePort.ts"
 
-const definition = defineApi([ChannelsApi.group, ConfigApi.group])
+const resources = [ChannelsApi, ConfigApi].map(({ group }) => ({ loadGroup: async () => group }))
 
 const requests: ReadonlyArray<readonly [string, ApiCall<unknown, unknown>, number, string]> = [
   ["a read", (api) => api.channels.list(), 10, "This request changes nothing"],
@@ -42,7 +41,7 @@ describe.each(["socket", "URL"])("ctl with a %s", (way) => {
           ca: undefined,
           findLogin: () => Effect.undefined
         }
-        const client = new NodeClient(definition, way === "URL" ? remote : [socket])
+        const client = new NodeClient(resources, way === "URL" ? remote : [socket])
         const asking = yield* Effect.forkChild(Effect.flip(client.ask(call)))
         yield* Effect.promise(() => arrived)
         yield* TestClock.adjust(seconds * 1000 - 1)

@@ -2,7 +2,7 @@
 // record never contains the secret itself. A secret that the broker makes has 256 random bits, so a plain hash protects
 // it.
 import { Result, Schema } from "effect"
-import { createHash, randomBytes, timingSafeEqual } from "node:crypto"
+import { hash, randomBytes, timingSafeEqual } from "node:crypto"
 import { isTenantKey, type TenantKey } from "../../config/tenantNames.ts"
 import { latestTime } from "../latestTime.ts"
 
@@ -71,7 +71,7 @@ export const keyOf = (name: string, value: Uint8Array): ApiKey | undefined => {
   }
 }
 
-export const hashSecret = (secret: string): Uint8Array => createHash("sha256").update(secret).digest()
+export const hashSecret = (secret: string): Uint8Array => hash("sha256", secret, "buffer")
 
 /** Returns a new secret. It has only letters, digits, - and _, so it needs no quotes in a shell or a URL. */
 export const makeSecret = (): string => randomBytes(32).toString("base64url")

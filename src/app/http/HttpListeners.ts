@@ -80,7 +80,8 @@ export class HttpListeners {
     this.foundation = foundation
     this.settings = foundation.settings
     this.handler = (request, remote) => {
-      const response = healthResponse(request, health) ?? statusResponse(request, foundation.settings, health)
+      const url = new URL(request.url)
+      const response = healthResponse(request, url, health) ?? statusResponse(request, url, foundation.settings, health)
       if (response !== undefined) return Promise.resolve(response)
       if (this.site !== undefined) return this.site.handler(request, remote)
       const message = "The broker is starting or stopping. /readyz says when it is ready."

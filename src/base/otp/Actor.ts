@@ -79,6 +79,13 @@ export abstract class Actor implements Task {
     this.scheduler.enqueueLast(this)
   }
 
+  /** Like `wake`, but the actor runs in the next turn. */
+  wakeLater(): void {
+    if (this.queueing !== idle || this.over) return
+    this.queueing = lowPriority
+    this.scheduler.enqueueLater(this)
+  }
+
   /** Like `wake`, but the actor runs before those that are queued already. */
   wakeNext(): void {
     if (this.queueing === urgent || this.over) return

@@ -72,6 +72,7 @@ export class Scheduler {
   private queued: Array<Task> = []
   private urgent: Array<Task> = []
   private urgentCursor = 0
+  private later: Array<Task> = []
   private lowPriority: Array<Task> = []
   private tidying: Array<Task> = []
   private tidyingCursor = 0
@@ -128,6 +129,12 @@ export class Scheduler {
   enqueueNext(task: Task): void {
     this.urgent.push(task)
     if (this.scheduled === undefined && !this.inTurn) this.schedule()
+  }
+
+  /** Runs the task in the next turn, so that it does not delay the flushes of this one. */
+  enqueueLater(task: Task): void {
+    if (this.inTurn) this.later.push(task)
+    else this.enqueue(task)
   }
 
   /**
@@ -242,6 +249,10 @@ export class Scheduler {
     }
     this.current = undefined
     this.runningTask.clear()
+    if (this.later.length > 0) {
+      for (const task of this.later) this.queued.push(task)
+      this.later.length = 0
+    }
     this.inTurn = false
     this.idleSince = this.refresh()
     if (this.hasWork()) this.schedule()

@@ -26,34 +26,30 @@ export const isHttpCheck = (bytes: Buffer): boolean =>
 const longestCheck = 8_192
 
 const headerName = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+$/
-const lineBreak = /[\r\n]/
-const colon = 0x3a
-const isBlank = (byte: number | undefined): boolean => byte === 0x20 || byte === 0x09
+const isBlank = (code: number): boolean => code === 0x20 || code === 0x09
 
 /** The headers from `start` to the empty line at the end of `head`. Returns undefined if they are invalid. */
 export const parseHeaders = (head: Buffer, start: number): HttpHeaders | undefined => {
   const headers = new Map<string, Array<string>>()
-  const last = head.length - 2
-  for (let at = start, end = 0; at < last; at = end + 2) {
-    end = head.indexOf("\r\n", at)
-    const nameEnd = head.indexOf(colon, at)
-    if (nameEnd < 0 || nameEnd > end) return undefined
-    const name = head.toString("latin1", at, nameEnd)
+  const text = head.toString("latin1", start, head.length - 2)
+  for (let at = 0, end = 0; at < text.length; at = end + 2) {
+    end = text.indexOf("\r", at)
+    const nameEnd = text.indexOf(":", at)
+    if (nameEnd < 0 || nameEnd > end || text.indexOf("\n", at) !== end + 1) return undefined
+    const written = text.slice(at, nameEnd)
+    if (!headerName.test(written)) return undefined
     let from = nameEnd + 1
     let to = end
-    while (from < to && isBlank(head[from])) from++
-    while (to > from && isBlank(head[to - 1])) to--
-    const value = head.toString("latin1", from, to)
-    if (!headerName.test(name) || lineBreak.test(value)) return undefined
-    const before = headers.get(name.toLowerCase())
-    if (before === undefined) headers.set(name.toLowerCase(), [value])
-    else before.push(value)
+    while (from < to && isBlank(text.charCodeAt(from))) from++
+    while (to > from && isBlank(text.charCodeAt(to - 1))) to--
+    const [name, value] = [written.toLowerCase(), text.slice(from, to)]
+    if (headers.get(name)?.push(value) === undefined) headers.set(name, [value])
   }
   return headers
 }
 
 export const listOf = (value: string | undefined): ReadonlyArray<string> =>
-  (value ?? "").split(",").map((one) => one.trim()).filter((one) => one !== "")
+  value === undefined ? [] : value.split(",").map((one) => one.trim()).filter((one) => one !== "")
 
 /** The value of Sec-WebSocket-Accept for a Sec-WebSocket-Key (RFC 6455 section 4.2.2). */
 export const acceptanceOf = (key: string): string =>

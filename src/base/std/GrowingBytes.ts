@@ -14,7 +14,7 @@ export class GrowingBytes {
 
   /** All bytes so far. The caller may keep them, because later chunks are written after them. */
   get bytes(): Buffer {
-    return this.store.subarray(0, this.used)
+    return this.used === this.store.length ? this.store : this.store.subarray(0, this.used)
   }
 
   append(chunk: Buffer): void {

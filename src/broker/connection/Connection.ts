@@ -59,6 +59,9 @@ const drainMillis = 1_000
 /** A client with a congested outlet may send packets and read nothing for this long, or for its keep alive, in ms. */
 const unreadMillis = 600_000
 
+/** The mailbox may exceed its capacity by this much until the next turn, which usually empties it. */
+const mailboxGraceBytes = 256 * 1024
+
 const noFarewell = new Uint8Array(0)
 
 const noSubject = nobodyKnown("")
@@ -245,7 +248,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   onChunk(chunk: Buffer): void {
     if (this.phase === Phase.Closed) return
     this.chunks.bytesReceived += chunk.length
-    this.chunks.push(chunk)
+    this.chunks.push(chunk, this.phase === Phase.Connected ? mailboxGraceBytes : 0)
     // A CONNECT that has waited through a pause would look new after the pacer.
     const mayWait = this.phase === Phase.AwaitingConnect && this.services.cluster.reconciler?.readsOldInput !== true
     if (mayWait && this.services.router.remote.holdsConnect(this)) return
@@ -341,6 +344,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
       if (!(error instanceof ProtocolError)) throw error
       return this.onProtocolError(error)
     }
+    this.chunks.pauseIfFull()
     // The connection first handles all packets that arrived before the socket closed. One of them may be a DISCONNECT.
     if (this.socketGone && !this.busy && isAllRead) return this.finish()
     if (this.idle.hasFired) this.onDeadline()

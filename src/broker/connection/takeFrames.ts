@@ -52,7 +52,7 @@ export const progressAfter = (progressAt: number, bytes: number, bytesPerSecond:
 /**
  * The bytes that the platform has read for one connection and that the connection has not handled yet.
  * Invariant: a full mailbox stops reading from the socket until all bytes are handled. So it never holds more than its
- * capacity and one read (512 KiB on Bun).
+ * capacity, its grace and one read (512 KiB on Bun).
  */
 export class ChunkMailbox {
   /** The bytes of an incomplete packet, or the unsent ones after the end. The connection sets this. */
@@ -81,10 +81,18 @@ export class ChunkMailbox {
     return this.first?.[0]
   }
 
-  push(chunk: Buffer): void {
+  /**
+   * To pause a socket and resume it takes four system calls. So a caller whose next turn ends with `pauseIfFull` may give
+   * `graceBytes` beyond the capacity.
+   */
+  push(chunk: Buffer, graceBytes = 0): void {
     if (this.first === undefined) this.first = chunk
     else (this.later ??= []).push(chunk)
     this.bytes += chunk.length
+    if (this.bytes >= this.capacity + graceBytes) this.pauseIfFull()
+  }
+
+  pauseIfFull(): void {
     if (this.bytes < this.capacity || this.paused) return
     this.paused = true
     this.socket.pause()

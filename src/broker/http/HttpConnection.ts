@@ -261,7 +261,7 @@ export class HttpConnection {
     if (count === bytes.length) return
     const rest = bytes.subarray(count)
     // A few bytes must not keep a large chunk in memory.
-    this.input.append(rest.length <= copiedBytes ? Buffer.from(rest) : rest)
+    this.input.append(rest.length <= copiedBytes && count > copiedBytes ? Buffer.from(rest) : rest)
   }
 
   private respond(): void {
@@ -308,7 +308,7 @@ export class HttpConnection {
       await this.stream(response.body, isChunked, signal)
       return isKept && isChunked
     }
-    const body = Buffer.from(await response.arrayBuffer())
+    const body = await response.bytes()
     const head = responseHead(response, hasNoBody(response) ? "none" : body.length, isKept)
     const isHeadOnly = request.method === "HEAD" || hasNoBody(response) || body.length === 0
     await this.send(isHeadOnly ? head : Buffer.concat([head, body]))
@@ -468,7 +468,7 @@ class RequestBodyReader {
   private takeData(input: Buffer, at: number): number {
     const taken = Math.min(this.missing, input.length - at)
     if (taken > 0) {
-      const data = input.subarray(at, at + taken)
+      const data = taken === input.length ? input : input.subarray(at, at + taken)
       // The first data stay where they are. A few bytes must not keep a large input in memory.
       this.received.append(this.length === 0 && this.isChunked ? Buffer.from(data) : data)
       this.missing -= taken

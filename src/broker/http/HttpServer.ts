@@ -332,16 +332,15 @@ const requestOf = (
 ): Request | undefined => {
   // CONNECT is for proxies, and TRACE would show credentials to scripts.
   if (method === "CONNECT" || method === "TRACE") return undefined
-  const all = new Headers()
   try {
-    for (const [name, values] of headers) for (const value of values) all.append(name, value)
     const hasBody = body.length > 0 && method !== "GET" && method !== "HEAD"
-    return new Request(`http://localhost${path}`, {
+    const request = new Request(`http://localhost${path}`, {
       method,
-      headers: all,
       signal,
-      ...(hasBody ? { body: new Uint8Array(body) } : {})
+      body: hasBody ? new Uint8Array(body) : null
     })
+    for (const [name, values] of headers) for (const value of values) request.headers.append(name, value)
+    return request
   } catch {
     // The runtime does not accept the method or the URL.
     return undefined

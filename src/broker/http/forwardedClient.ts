@@ -19,7 +19,7 @@ export const forwardedFor = (request: HttpRequest): string | undefined =>
 
 /** The `for=` parts of the header of RFC 7239. */
 const forwardedParts = (value: string | undefined): ReadonlyArray<string> =>
-  listOf(value).flatMap((element) => element.split(";")).map((pair) => pair.trim())
+  listOf(value?.replaceAll(";", ","))
     .filter((pair) => /^for=/i.test(pair)).map((pair) => pair.slice("for=".length).replaceAll(`"`, ""))
 
 /**

@@ -262,7 +262,10 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     }
     if (message.receiptId !== undefined) this.services.observers.queued?.(this, message, route, Boolean(record))
     inbox.addMessage(message, route, record)
-    if (waiting === 0) this.wake()
+    if (waiting > 0) return
+    // Nobody waits for the queue of an absent client, so it is updated while the store writes.
+    if (record && this.client === null && this.isOfClient) this.wakeLater()
+    else this.wake()
   }
 
   isInboxFull(message: Message): boolean {
@@ -330,9 +333,10 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
       onDeadline(this)
     }
     if (this.isFinished) return
-    if (this.awaitsSuback) this.awaitsSuback = false
-    else if (this.lazyOutgoing?.pump() !== true) return
-    this.wake()
+    const hasMore = this.awaitsSuback || this.lazyOutgoing?.pump() === true
+    this.awaitsSuback = false
+    this.client?.outlet.flushIfLarge()
+    if (hasMore) this.wake()
   }
 
   /** With 0, the messages wait until the session is woken again. */

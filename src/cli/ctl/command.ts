@@ -60,8 +60,8 @@ export const ctlCommand = <R>(
     const client = Effect.gen(function* () {
       const node = yield* findNode(flags)
       const { NodeClient } = yield* Effect.promise(() => import("../../manage/ctl/NodeClient.ts"))
-      const { loadDefinition } = yield* Effect.promise(() => import("../../manage/resources.ts"))
-      return new NodeClient(yield* Effect.promise(() => loadDefinition(features)), node)
+      const { resourcesOf } = yield* Effect.promise(() => import("../../manage/resources.ts"))
+      return new NodeClient(resourcesOf(features), node)
     })
     return { client: yield* Effect.cached(Effect.provideContext(client, yield* Effect.context<R>())) }
   })

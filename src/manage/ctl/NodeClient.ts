@@ -6,21 +6,22 @@ import { HttpClient, HttpClientError, HttpClientResponse } from "effect/http"
 import { type HttpApi, HttpApiClient, type HttpApiGroup } from "effect/http-api"
 import { noNodeHint } from "../../base/platform/installation.ts"
 import { isDotName } from "../../base/platform/isDotName.ts"
+import { getOrInsert } from "../../base/std/collections.ts"
 import { invariant } from "../../base/std/invariant.ts"
 import { ExitCode, type ExitWith, exitWith } from "../../base/terminal/Exit.ts"
-import type { ApiDefinition, apiOf } from "../Api.ts"
+import { type ApiDefinition, type apiOf, defineApi } from "../Api.ts"
 import { timeLimitsOf } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
-import type { ResourceLists } from "../Resource.ts"
+import type { Resource, ResourceLists } from "../Resource.ts"
 import { leftOutHeader, missingHeader } from "../server/jointResponse.ts"
 import { askWorkers, inTime, type MissingWorker, type Worker, WorkersMissing } from "./askWorkers.ts"
 import { exitFor, RemoteFailed } from "./RemoteFailed.ts"
 import { checked, overHttp, type RemoteNode } from "./remoteNode.ts"
 import { withProgress } from "./withProgress.ts"
 
-/** Sends the requests of the call that runs. */
-const Transport = Context.Reference<HttpClient.HttpClient>("emqttd/ctl/Transport", {
-  defaultValue: () => HttpClient.make(() => Effect.die("a request outside of NodeClient"))
+/** Sends the requests of the call that runs. It gets the definition that has their endpoint. */
+const Transport = Context.Reference<(definition: ApiDefinition) => HttpClient.HttpClient>("emqttd/ctl/Transport", {
+  defaultValue: () => () => HttpClient.make(() => Effect.die("a request outside of NodeClient"))
 })
 
 type Declared = Awaited<ReturnType<ResourceLists[keyof ResourceLists][number]["loadGroup"]>>
@@ -30,36 +31,29 @@ type Joined<Id extends string = Declared["identifier"]> = Id extends string
   ? HttpApiGroup.HttpApiGroup<Id, HttpApiGroup.Endpoints<HttpApiGroup.WithIdentifier<Declared, Id>>>
   : never
 
-const makeApi = (api: HttpApi.Constraint, baseUrl: string) =>
-  HttpApiClient.makeWith(api as ReturnType<typeof apiOf<Joined>>, {
-    baseUrl,
-    httpClient: HttpClient.makeWith<never, never, HttpClientError.HttpClientError, never>(
-      (request) => Transport.use((transport) => Effect.flatMap(request, transport.execute)),
-      Effect.succeed
-    )
-  })
-
-type ApiClient = Effect.Success<ReturnType<typeof makeApi>>
+type ApiClient = HttpApiClient.Client<Joined>
 
 interface Request {
   readonly params?: object
 }
 
-type Endpoints = Record<string, (request?: Request) => Effect.Effect<unknown, unknown>>
+type Send = (request?: Request) => Effect.Effect<unknown, unknown>
 
-/** The client of Effect would throw if a parameter of the path is "." or "..". */
-const refuseDotNames = (api: ApiClient): ApiClient => {
-  for (const endpoints of Object.values<object>(api) as Array<Endpoints>) {
-    for (const [key, send] of Object.entries(endpoints)) {
-      endpoints[key] = (request) => {
-        const name: string | undefined = Object.values(request?.params ?? {}).find(isDotName)
-        return name === undefined
-          ? send(request)
-          : Effect.fail(new Invalid({ message: `the name "${name}" does not fit into the address of a request` }))
-      }
-    }
+/** An object that makes each of its fields at the first use. */
+const lazyFields = <A extends object>(make: (name: string) => A): object => {
+  const made = new Map<string, A>()
+  return new Proxy({}, { get: (_, name: string) => getOrInsert(made, name, () => make(name)) })
+}
+
+type Groups = ReadonlyArray<Pick<Resource, "loadGroup">>
+
+/** Loads the resources up to the one with this endpoint. To load all would take most of the time of a command. */
+const definitionWith = async (resources: Groups, group: string, endpoint: string): Promise<ApiDefinition> => {
+  for (const { loadGroup } of resources) {
+    const loaded = await loadGroup()
+    if (loaded.identifier === group && endpoint in loaded.endpoints) return defineApi([loaded])
   }
-  return api
+  throw new Error(`the API has no endpoint ${group}.${endpoint}`)
 }
 
 export type ApiCall<A, E> = (api: ApiClient) => Effect.Effect<A, E>
@@ -71,21 +65,15 @@ export class NodeClient {
   readonly missingWorkers: Array<MissingWorker> = []
   readonly workers: Array.NonEmptyReadonlyArray<Worker>
   readonly remote: RemoteNode | undefined
-  private readonly definition: ApiDefinition
-  /** All requests share it, because it takes long to make one from the definition of the API. */
-  private readonly api: Effect.Effect<ApiClient>
+  private readonly resources: Groups
+  private readonly api = lazyFields((group) => lazyFields((name) => this.endpoint(group, name))) as ApiClient
 
   /** A local node has one socket for each worker. */
-  constructor(definition: ApiDefinition, node: RemoteNode | Array.NonEmptyReadonlyArray<string>) {
-    this.definition = definition
+  constructor(resources: Groups, node: RemoteNode | Array.NonEmptyReadonlyArray<string>) {
+    this.resources = resources
     this.remote = "url" in node ? node : undefined
     this.url = this.remote?.url
     this.workers = Array.map("url" in node ? Array.of(node.url) : node, (socket, at) => ({ worker: at + 1, socket }))
-    const api = Effect.map(
-      makeApi(definition.api, this.url ?? "http://localhost"),
-      (made) => refuseDotNames(this.timed(made))
-    )
-    this.api = Effect.runSync(Effect.cached(api))
   }
 
   get hasWorkers(): boolean {
@@ -116,44 +104,60 @@ export class NodeClient {
   }
 
   /** Adds the progress to each request, and the time limit of a remote node. Each local worker has its own limit. */
-  private timed(api: ApiClient): ApiClient {
-    for (const [group, endpoints] of Object.entries<object>(api) as Array<[string, Endpoints]>) {
-      for (const [key, send] of Object.entries(endpoints)) {
-        const endpoint = this.definition.api.groups[group]?.endpoints[key]
-        invariant(endpoint !== undefined, "the client has only the endpoints of its definition")
-        const limits = timeLimitsOf(endpoint)
-        endpoints[key] = (request) =>
-          withProgress(
-            this.remote === undefined ? send(request) : inTime(this.workers[0], limits, send(request)),
-            limits
+  private endpoint(group: string, name: string): Send {
+    const make = Effect.gen({ self: this }, function* () {
+      const definition = yield* Effect.promise(() => definitionWith(this.resources, group, name))
+      const declared = definition.api.groups[group]?.endpoints[name]
+      invariant(declared !== undefined, "a definition has the endpoint for which it was loaded")
+      const limits = timeLimitsOf(declared)
+      const made: unknown = yield* HttpApiClient.endpoint(
+        definition.api as HttpApi.Constraint as ReturnType<typeof apiOf<Joined>>,
+        {
+          group: group as "node",
+          endpoint: name as "status",
+          baseUrl: this.url ?? "http://localhost",
+          httpClient: HttpClient.makeWith<never, never, HttpClientError.HttpClientError, never>(
+            (request) => Transport.use((transport) => Effect.flatMap(request, transport(definition).execute)),
+            Effect.succeed
           )
-      }
+        }
+      )
+      const send = made as Send
+      return (request?: Request) =>
+        withProgress(this.remote === undefined ? send(request) : inTime(this.workers[0], limits, send(request)), limits)
+    })
+    const once = Effect.runSync(Effect.cached(make))
+    return (request) => {
+      // The client of Effect would throw if a parameter of the path is "." or "..".
+      const dots: string | undefined = Object.values(request?.params ?? {}).find(isDotName)
+      return dots === undefined
+        ? Effect.flatMap(once, (send) => send(request))
+        : Effect.fail(new Invalid({ message: `the name "${dots}" does not fit into the address of a request` }))
     }
-    return api
   }
 
   private run<A, E>(workers: Array.NonEmptyReadonlyArray<Worker>, call: ApiCall<A, E>) {
     const { socket } = workers[0]
-    const over = (transport: HttpClient.HttpClient) =>
-      Effect.flatMap(this.api, call).pipe(
+    const over = (transport: typeof Transport.Service) =>
+      Effect.suspend(() => call(this.api)).pipe(
         Effect.provideService(Transport, transport),
         Effect.catch((error) => explain(error, socket))
       )
     const { remote } = this
-    if (remote === undefined) return over(this.overSockets(workers))
+    if (remote === undefined) return over((definition) => this.overSockets(definition, workers))
     // A refresh has its own time limit.
     const login = remote.key === undefined ? Effect.catch(remote.findLogin(remote.url), exitFor) : Effect.undefined
-    return Effect.flatMap(login, (found) => Effect.flatMap(overHttp(remote, found), over))
+    return Effect.flatMap(login, (found) => Effect.flatMap(overHttp(remote, found), (client) => over(() => client)))
   }
 
-  private overSockets(workers: ReadonlyArray<Worker>): HttpClient.HttpClient {
+  private overSockets(definition: ApiDefinition, workers: ReadonlyArray<Worker>): HttpClient.HttpClient {
     return HttpClient.make((request, url) => {
       const { body, headers, method } = request
-      return askWorkers(this.definition, workers, {
+      return askWorkers(definition, workers, {
         method,
         url,
         headers,
-        limits: this.definition.timeLimitsAt(method, url.pathname),
+        limits: definition.timeLimitsAt(method, url.pathname),
         body: body._tag === "Uint8Array" ? body.body : noBytes
       }).pipe(
         Effect.tap(({ missing }) => this.warnOf(missing)),

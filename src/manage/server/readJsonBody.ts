@@ -1,8 +1,10 @@
 // Reads the body of a request as JSON. All endpoints use it, so they have the same limits and the same messages.
 // The body is read as it was sent or not at all. `request.text()` would replace bytes that are not UTF-8.
-import { Buffer, isUtf8 } from "node:buffer"
+import { isUtf8 } from "node:buffer"
 import { Decimal, type Json } from "../../base/platform/json/Json.ts"
 import { deepestJson, JsonError, readJson } from "../../base/platform/json/readJson.ts"
+
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true })
 
 export class BodyError {
   /** It quotes nothing of the body, which may contain a password. */
@@ -17,12 +19,12 @@ export class BodyError {
 export const deepestMessages = 128
 
 export const readJsonBody = async (request: Request, deepest = deepestJson): Promise<Json | BodyError> =>
-  jsonOfBody(new Uint8Array(await request.arrayBuffer()), deepest)
+  jsonOfBody(await request.bytes(), deepest)
 
 export const jsonOfBody = (bytes: Uint8Array, deepest = deepestJson): Json | BodyError => {
   if (bytes.length === 0) return new BodyError("the body is empty. It must be JSON.")
   if (!isUtf8(bytes)) return new BodyError("the body is not in UTF-8, as JSON must be")
-  const value = readJson(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString(), deepest)
+  const value = readJson(decoder.decode(bytes), deepest)
   if (!(value instanceof JsonError)) return value
   return new BodyError(
     value.isTooDeep

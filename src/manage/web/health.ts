@@ -21,8 +21,8 @@ export interface HealthChecks {
 const alive: ReadonlyArray<HealthCheck> = [{ name: "event_loop", error: undefined }]
 
 /** Returns undefined for other paths. */
-export const healthResponse = (request: Request, health: HealthChecks): Response | undefined => {
-  const { pathname, searchParams } = new URL(request.url)
+export const healthResponse = (request: Request, url: URL, health: HealthChecks): Response | undefined => {
+  const { pathname } = url
   const checks = pathname === "/livez"
     ? alive
     : pathname === "/readyz"
@@ -34,6 +34,7 @@ export const healthResponse = (request: Request, health: HealthChecks): Response
   if (request.method !== "GET" && request.method !== "HEAD") {
     return errorResponse(405, "MethodNotAllowed", "Health checks are GET requests.", { allow: "GET, HEAD" })
   }
+  const { searchParams } = url
   const excluded = searchParams.getAll("exclude")
   const counted = checks.filter(({ name }) => !excluded.includes(name))
   const failed = counted.filter(({ error }) => error !== undefined)
@@ -58,11 +59,11 @@ const products: ReadonlyMap<string, string> = new Map([
  */
 export const statusResponse = (
   request: Request,
+  url: URL,
   { cluster, node }: Pick<Settings, "cluster" | "node">,
   health: HealthChecks
 ): Response | undefined => {
-  const { pathname, searchParams } = new URL(request.url)
-  const product = products.get(pathname)
+  const product = products.get(url.pathname)
   if (product === undefined) return undefined
   if (request.method !== "GET" && request.method !== "HEAD") {
     return errorResponse(405, "MethodNotAllowed", "The status is a GET request.", { allow: "GET, HEAD" })
@@ -73,7 +74,7 @@ export const statusResponse = (
   const headers = { "cache-control": "no-store", ...(isRunning ? {} : { "retry-after": "1" }) }
   const broker = isRunning ? "started" : "stopped"
   const app = isRunning ? "running" : "not_running"
-  return searchParams.get("format") === "json"
+  return url.searchParams.get("format") === "json"
     ? Response.json({ node_name: name, cluster: cluster.name, broker_status: broker, app_status: app }, {
       status: code,
       headers

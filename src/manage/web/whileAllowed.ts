@@ -11,8 +11,9 @@ export const whileAllowed = (
   isAllowed: () => Promise<boolean>,
   everyMillis = checkMillis
 ): Response => {
+  if (response.headers.get("transfer-encoding") !== "chunked") return response
   const { body, headers, status } = response
-  if (body === null || headers.get("transfer-encoding") !== "chunked") return response
+  if (body === null) return response
   const ending = new AbortController()
   let checking: Promise<void> | undefined
   const checked = (isStill: boolean): void => {

@@ -29,7 +29,8 @@ describe("the status page", () => {
 
   it("responds with 503 with Retry-After while the broker takes no clients", async () => {
     const health = { startup: () => [], ready: () => [{ name: "listeners", error: "not open yet" }] }
-    const response = statusResponse(new Request("http://localhost/api/v5/status"), defaultSettings, health)
+    const url = new URL("http://localhost/api/v5/status")
+    const response = statusResponse(new Request(url), url, defaultSettings, health)
     assert.deepStrictEqual([response?.status, response?.headers.get("retry-after")], [503, "1"])
     assert.strictEqual(await response?.text(), "Node emqttd@127.0.0.1 is stopped\nemqx is not_running")
   })

@@ -19,7 +19,7 @@ import { PacketType, type ProtocolVersion } from "../../../mqtt/Packet.ts"
 import { ProtocolError } from "../../../mqtt/ProtocolError.ts"
 import { PublishDecoder } from "../../../mqtt/PublishDecoder.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
-import { type Deferral, promptMillis } from "../../../store/Deferrals.ts"
+import { type Deferral, smallCommitMillis } from "../../../store/Deferrals.ts"
 import type { Journal } from "../../../store/Journal.ts"
 import { type AckWait, noWait } from "../../publish/AckWait.ts"
 import { refusedUntold } from "../../publish/alerts.ts"
@@ -72,8 +72,9 @@ export class Incoming implements PublishHandler, RateOwner {
   isUndecided = false
   /** Refused QoS 2 messages without PUBREL. */
   private refusals = 0
-  /** The deliveries of the last message with QoS 1, if PUBACKs could take the place of its commit. */
-  private lastDeferral: Deferral | null = null
+  /** The deliveries of a recent message with QoS 1, if PUBACKs could take the place of its commit. */
+  private sampled: Deferral | null = null
+  private hasPromptSubscribers = false
   /** Exists only while acks wait. */
   private gate: AckGate | null = null
   private readonly owner: Publisher
@@ -309,15 +310,30 @@ export class Incoming implements PublishHandler, RateOwner {
       const isStored = wait.batch !== 0 || (message.retain && result.reasonCode < 0x80)
       if (isStored && journal.admission.isFull) this.awaitRoom()
     } else if (qos === 1) {
-      this.lastDeferral = wait.defer(journal, slack.slackMillis || this.promptMillis, this.owner, slack.delayMillis)
+      const deferral = wait.defer(
+        journal,
+        Math.max(slack.slackMillis, this.promptMillis()),
+        this.owner,
+        slack.delayMillis
+      )
+      this.sampled ??= deferral
       this.acknowledge(PacketType.Puback, packetIdentifier, result, 0)
     } else this.acknowledgeQos2(packetIdentifier, result)
     return true
   }
 
-  /** A client that waits for each PUBACK has no slack. But it gains if its subscribers are quicker than the disk. */
-  private get promptMillis(): number {
-    return this.gate === null && this.lastDeferral?.notPrompt === 0 ? promptMillis : 0
+  /**
+   * A client that waits for its PUBACKs has no slack. But it gains if its subscribers are quicker than the disk. With
+   * several messages under way, it shares the fixed cost of a commit, and gains only if the batch is large.
+   */
+  private promptMillis(): number {
+    const { sampled } = this
+    if (sampled === null || sampled.isOver) {
+      this.hasPromptSubscribers = sampled?.notPrompt === 0
+      this.sampled = null
+    }
+    if (!this.hasPromptSubscribers) return 0
+    return this.journal.deferred.promptMillis - (this.gate === null ? 0 : smallCommitMillis)
   }
 
   private measureSlack(): Slack {

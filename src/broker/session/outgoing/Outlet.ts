@@ -175,8 +175,12 @@ export class Outlet implements Task {
     }
     this.pending += end - start
     if (this.congested && (buffer[start] ?? 0) >> 4 !== PacketType.Publish) this.countResponse(end - start)
-    // The copy of a large packet has to count before the next session makes its own.
-    if (this.pending >= earlyFlushBytes || end - start >= largePacket) this.flush()
+    if (this.pending >= earlyFlushBytes) this.flush()
+  }
+
+  /** Ends the turn of a session. Its copies of large packets have to count before the next session makes its own. */
+  flushIfLarge(): void {
+    if (this.pending >= largePacket) this.flush()
   }
 
   private countResponse(bytes: number): void {
@@ -213,6 +217,7 @@ export class Outlet implements Task {
     const taken = this.earlier === null
       ? this.socket.write(buffer, this.start, this.end)
       : this.writeJoined(this.earlier, buffer, pending)
+    this.arena.output.giveBack(buffer, this.start, this.end)
     // `drained` follows only if the socket did not take the whole write.
     if (taken && this.unsent === 0) this.congested = false
     else this.measure(taken ? 0 : this.useQueue().bufferedBytes)

@@ -12,7 +12,6 @@ import { plain } from "../../../base/terminal/render.ts"
 import { readTextFile } from "../../../config/readTextFile.ts"
 import { isClustered } from "../../../config/sections/cluster.ts"
 import type { Settings } from "../../../config/Settings.ts"
-import { defineApi } from "../../../manage/Api.ts"
 import { NodeClient } from "../../../manage/ctl/NodeClient.ts"
 import { ListenersApi } from "../../../manage/listeners/api.ts"
 import type { BrokerAccess } from "../../../manage/mqttClient/BrokerAccess.ts"
@@ -235,7 +234,9 @@ const ownListener = Effect.fnUntraced(function* (settings: Settings) {
   const socket = adminSocketPath(settings)
   const found = socket === undefined ? "nothing" : yield* Effect.orElseSucceed(probeSocket(socket), () => "nothing")
   if (socket === undefined || found !== "alive") return undefined
-  const listeners = yield* new NodeClient(defineApi([ListenersApi.group]), [socket]).ask((api) => api.listeners.list())
+  const listeners = yield* new NodeClient([{ loadGroup: async () => ListenersApi.group }], [socket]).ask((api) =>
+    api.listeners.list()
+  )
   const plain = listeners.find(({ state, type }) => type === "tcp" && state === "running")
   if (plain === undefined) {
     return yield* exitWith(ExitCode.Unavailable, [
