@@ -36,7 +36,7 @@ const warmup = numberFrom("WARMUP", 3)
 const roundsPerProcess = 5
 
 const defaultRows =
-  "ordinary,ordinary-offline,ordinary-history,ordinary-rule,qos0,qos1,qos2,fanout,churn,workers-qos1,durable,subscriptions,retained,drain"
+  "ordinary,ordinary-offline,ordinary-history,ordinary-rule,qos0,qos1,qos2,fanout,churn,workers-qos1,durable,subscriptions,retained,drain,pictures,pictures-clean"
 
 let turns = 0
 
@@ -82,10 +82,10 @@ interface Round {
 const warmUp = async (scenario: Scenario, broker: RunningBroker): Promise<number> => {
   for (let used = 0;;) {
     const result = await run(scenario, broker, scenario.load.includes("--rate") ? 5 : 1)
-    const cpu = Number(result["broker_cpu_s"])
+    const cpu = Number(result["broker_cpu_s"] ?? result["subscribe_broker_cpu_s"])
     if (!(cpu > 0)) throw new Error(`${scenario.id}: the load generator measured no CPU time of the broker`)
-    used += cpu + Number(result["subscribe_broker_cpu_s"] ?? 0)
-    if (used >= warmup * (scenario.workers ?? 1)) return Number(result["broker_cpu_percent"]) / 100
+    used += cpu
+    if (used >= warmup * (scenario.workers ?? 1)) return Number(result["broker_cpu_percent"] ?? 100) / 100
   }
 }
 

@@ -498,7 +498,7 @@ const single: ReadonlyArray<Scenario> = [
   {
     id: "subscriptions",
     title: "100,000 subscriptions, 10 in a packet",
-    load: ["subs", ..."--count 100000 --conns 100 --batch 10 --secs 0.1".split(" ")],
+    load: ["subs", ..."--count 100000 --conns 100 --batch 10 --wild 20 --leave".split(" ")],
     timed: false,
     warmupRuns: 3,
     figures: [{ key: "subscribe_per_s", title: "added per second", better: "higher", unit: "", bar: times(1) }]

@@ -14,6 +14,7 @@ import {
   writeOutgoing
 } from "./publishLayout.ts"
 import {
+  declareUtf8,
   parsePublishProperties,
   publishPropertiesSize,
   userProperty,
@@ -21,6 +22,7 @@ import {
   writeString
 } from "./publishProperties.ts"
 import { ReasonCode } from "./ReasonCode.ts"
+import { isValidUtf8 } from "./scanUtf8.ts"
 import { hasMoreBytes, levelsOf, validateTopicName } from "./Topic.ts"
 import { TopicName, type TopicTable } from "./TopicTable.ts"
 import { variableByteIntegerSize, writeVariableByteInteger } from "./variableByteInteger.ts"
@@ -290,6 +292,13 @@ export class Message implements Frame, PublishBytes {
   get hasControlProperty(): boolean {
     if ((this.shape & Shape.Version5) === 0) return false
     return haveControlBytes(this.buffer, propertiesStart(this), this.end - this.payloadLength)
+  }
+
+  /** True if the payload is not UTF-8 although its Payload Format Indicator says so. Decodes nothing. */
+  get breaksPayloadFormat(): boolean {
+    const { buffer, end } = this
+    const payload = end - this.payloadLength
+    return declareUtf8(buffer, propertiesStart(this), payload) && !isValidUtf8(buffer, payload, end)
   }
 
   /** Decoded on first use. */

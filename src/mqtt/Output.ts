@@ -4,7 +4,7 @@ import { copyBytes } from "../base/std/copyBytes.ts"
 /**
  * A shared buffer for everything that is sent in one tick. Encoders append at `position`. Sessions keep their ranges
  * (buffer, start, end) and hand them to their sockets before the tick ends.
- * Invariant: bytes below `position` are not overwritten until `clear`, so the ranges stay valid.
+ * Invariant: bytes below `position` are not overwritten until `clear` or `giveBack`, so the ranges stay valid.
  */
 export class Output {
   buffer: Buffer

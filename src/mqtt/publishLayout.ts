@@ -216,15 +216,19 @@ const writeProperties = (source: PublishBytes, hop: PublishHop, target: Buffer, 
     return at + to - from
   }
   const first = at
-  let next = from
-  for (let property = from; property < to; property = next) {
+  let uncopied = from
+  for (let property = from, next; property < to; property = next) {
     next = skipPublishProperty(buffer, property)
     // [MQTT-3.3.2-7] A topic alias counts only on the connection that set it.
-    if (buffer[property] === Property.TopicAlias) continue
-    if (buffer[property] === Property.MessageExpiryInterval && hop.remainingExpiry < 0) continue
-    copyBytes(buffer, property, next, target, at)
-    at += next - property
+    const isLeftOut = buffer[property] === Property.TopicAlias ||
+      (buffer[property] === Property.MessageExpiryInterval && hop.remainingExpiry < 0)
+    if (!isLeftOut) continue
+    copyBytes(buffer, uncopied, property, target, at)
+    at += property - uncopied
+    uncopied = next
   }
+  copyBytes(buffer, uncopied, to, target, at)
+  at += to - uncopied
   if ((shape & Shape.Expiry) !== 0 && hop.remainingExpiry >= 0) writeExpiry(target, first, at, hop.remainingExpiry)
   return at
 }

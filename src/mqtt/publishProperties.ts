@@ -43,6 +43,14 @@ export const userProperty = (buffer: Buffer, start: number, end: number, name: B
   return undefined
 }
 
+/** True if the properties in buffer[start..end) have the Payload Format Indicator 1. */
+export const declareUtf8 = (buffer: Buffer, start: number, end: number): boolean => {
+  for (let at = start; at < end; at = skipPublishProperty(buffer, at)) {
+    if (buffer[at] === Property.PayloadFormatIndicator) return buffer[at + 1] === 1
+  }
+  return false
+}
+
 /** Null if no property travels with the message. Values are copied. */
 export const parsePublishProperties = (buffer: Buffer, start: number, end: number): PublishProperties | null => {
   const found: { -readonly [K in keyof PublishProperties]: PublishProperties[K] } = {}

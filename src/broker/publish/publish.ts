@@ -13,7 +13,6 @@ import type { Observers } from "../../metrics/Observers.ts"
 import type { Message, Recorded } from "../../mqtt/Message.ts"
 import { ProtocolError } from "../../mqtt/ProtocolError.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
-import { isValidUtf8 } from "../../mqtt/scanUtf8.ts"
 import { isSystemTopic } from "../../mqtt/Topic.ts"
 import type { Journal } from "../../store/Journal.ts"
 import type { Retainer } from "../retain/Retainer.ts"
@@ -317,12 +316,9 @@ const refuse = (counters: Counters, result: PublishResult): PublishResult => {
  * Refuses a payload that is declared as text but is not valid UTF-8, and a message for which the retainer has no room.
  */
 const refusalOf = ({ counters, log, retainer }: PublishParts, message: Message): PublishResult | undefined => {
-  if (message.properties?.payloadFormatIndicator === 1) {
-    const payload = message.payload
-    if (!isValidUtf8(payload, 0, payload.length)) {
-      counters.messages_refused_total++
-      return payloadInvalid
-    }
+  if (message.breaksPayloadFormat) {
+    counters.messages_refused_total++
+    return payloadInvalid
   }
   const limit = message.retain && message.qos > 0 ? retainer.limitFor(message) : undefined
   if (limit === undefined) return undefined

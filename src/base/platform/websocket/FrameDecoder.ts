@@ -69,7 +69,7 @@ export class FrameDecoder {
     let at = 0
     let start = -1
     let out = 0
-    let words: DataView | undefined
+    let words: Int32Array | undefined
     while (this.end === undefined) {
       if (this.remaining > 0) {
         if (at === length) break
@@ -78,10 +78,11 @@ export class FrameDecoder {
         else {
           if (start < 0) start = out = at
           if (this.isMasked) {
-            if (taken >= wordsFrom) words ??= new DataView(chunk.buffer, chunk.byteOffset, length)
-            unmask(chunk, words, at, taken, out, this.mask)
+            if (taken >= wordsFrom) words ??= new Int32Array(chunk.buffer, 0, chunk.buffer.byteLength >> 2)
+            unmask(chunk, words, at, at + taken, this.mask)
             this.mask = turned(this.mask, taken)
-          } else if (out !== at) copyBytes(chunk, at, at + taken, chunk, out)
+          }
+          if (out !== at) copyBytes(chunk, at, at + taken, chunk, out)
           out += taken
         }
         this.remaining -= taken
@@ -219,20 +220,19 @@ const turned = (mask: number, bytes: number): number => {
   return bits === 0 ? mask : mask >>> bits | mask << 32 - bits
 }
 
-/**
- * Unmasks chunk[from..from+length) to chunk[to..). `to` must not be greater than `from`. Uses four bytes at a time for
- * long ranges.
- */
-const unmask = (chunk: Buffer, words: DataView | undefined, from: number, length: number, to: number, mask: number) => {
-  const end = from + length
-  let source = from
-  let target = to
-  if (words !== undefined) {
-    for (const whole = end - 3; source < whole; source += 4, target += 4) {
-      words.setInt32(target, words.getInt32(source, true) ^ mask, true)
-    }
-  }
-  for (let bits = 0; source < end; source++, target++, bits = bits + 8 & 31) {
-    chunk[target] = (chunk[source] as number) ^ (mask >>> bits)
-  }
+const unmaskBytes = (chunk: Buffer, from: number, to: number, mask: number): void => {
+  for (let at = from, bits = 0; at < to; at++, bits = bits + 8 & 31) chunk[at] = (chunk[at] as number) ^ (mask >>> bits)
+}
+
+/** Unmasks chunk[from..to). `words` is a little-endian view of the whole buffer in which the chunk lies. */
+const unmask = (chunk: Buffer, words: Int32Array | undefined, from: number, to: number, mask: number): void => {
+  if (words === undefined || to - from < wordsFrom) return unmaskBytes(chunk, from, to, mask)
+  const { byteOffset } = chunk
+  const first = (byteOffset + from + 3) >> 2
+  const end = (byteOffset + to) >> 2
+  const alignedFrom = 4 * first - byteOffset
+  const alignedMask = turned(mask, alignedFrom - from)
+  unmaskBytes(chunk, from, alignedFrom, mask)
+  for (let word = first; word < end; word++) words[word] = (words[word] as number) ^ alignedMask
+  unmaskBytes(chunk, 4 * end - byteOffset, to, alignedMask)
 }
