@@ -20,8 +20,24 @@ const parked = Effect.callback<void>((resume) => {
   lastParked = resume
 })
 
-/** The fiber of a life knows its actor. */
-type Life = Fiber.Fiber<unknown, unknown> & { actor?: Actor }
+type AnyFiber = Fiber.Fiber<unknown, unknown>
+
+export type LifeObserver<Key> = (key: Key, fiber: AnyFiber, exit: Exit.Exit<unknown, unknown>) => void
+
+/** The fiber of a life knows its actor, and who observes it. */
+type Life = AnyFiber & { actor?: Actor; observer?: LifeObserver<never>; key?: unknown }
+
+/**
+ * Like `fiber.addObserver`. The life of an actor adds the observer only in its finalizer, because a closure and a list
+ * for each would take 200 bytes.
+ */
+export const observeLife = <Key>(fiber: Life, observer: LifeObserver<Key>, key: Key): void => {
+  if (fiber.actor === undefined || fiber.actor.ended) {
+    return void fiber.addObserver((exit) => observer(key, fiber, exit))
+  }
+  fiber.observer = observer
+  fiber.key = key
+}
 
 const idle = 0
 const lowPriority = 1
@@ -32,6 +48,7 @@ export abstract class Actor implements Task {
   /** The program of every life. One effect for each actor would take 350 bytes more. */
   private static readonly life = Effect.onExitPrimitive(parked, (exit) => {
     const fiber: Life | undefined = Fiber.getCurrent()
+    if (fiber?.observer !== undefined) fiber.addObserver(fiber.observer.bind(undefined, fiber.key as never, fiber))
     return void fiber?.actor?.finalize(exit)
   })
 

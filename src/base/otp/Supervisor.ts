@@ -7,7 +7,7 @@
 // Invariant: a child has at most one life at a time, and no life outlasts the supervisor, except abandoned children.
 import { Cause, Clock, Context, Data, Effect, Exit, Fiber, type Scope } from "effect"
 import { backoffMillis, withJitter } from "../std/backoff.ts"
-import { Actor, type Fork } from "./Actor.ts"
+import { Actor, type Fork, type LifeObserver, observeLife } from "./Actor.ts"
 import { Roster, type RosterMember } from "./Roster.ts"
 
 /**
@@ -291,11 +291,10 @@ export class Supervisor {
     if (child.recovery !== undefined) child.recovery.startedAt = this.now()
     const fiber = start instanceof Actor ? start.live(this.fork) : this.fork(Effect.scoped(start))
     child.fiber = fiber
-    // A closure would keep three scopes in memory for each child.
-    fiber.addObserver(this.ended.bind(this, child, fiber))
+    observeLife(fiber, this.ended, child)
   }
 
-  private ended(child: Child, fiber: Fiber.Fiber<unknown, unknown>, exit: Exit.Exit<unknown, unknown>): void {
+  private readonly ended: LifeObserver<Child> = (child, fiber, exit) => {
     if (child.fiber !== fiber) return
     child.fiber = undefined
     const cause = Exit.isFailure(exit) && !Cause.hasInterruptsOnly(exit.cause) ? exit.cause : undefined
