@@ -4,8 +4,9 @@
 //
 // single    one message in each request to POST /api/v1/publish
 // list      100 messages in each request
+// floor     one message in each request to a bare `Bun.serve` that parses the JSON
 //
-// EMQTTD="command" measures another build. The first half of a second does not count. The messages for each second of
+// EMQTTD="command" measures another build. The first five seconds do not count. The messages for each second of
 // the broker's CPU time hardly depend on what else the machine does.
 import { randomBytes } from "node:crypto"
 import * as fs from "node:fs"
@@ -15,7 +16,7 @@ import * as path from "node:path"
 import { performance } from "node:perf_hooks"
 import { parseArgs } from "node:util"
 import { freePort } from "../freePort.ts"
-import { startEmqttd } from "./brokers.ts"
+import { scratchFolder, startEmqttd, startProcess } from "./brokers.ts"
 
 const { values } = parseArgs({
   options: {
@@ -74,7 +75,7 @@ const load = async (
     return socket
   })
   const pause = (millis: number) => new Promise((resolve) => setTimeout(resolve, millis))
-  await pause(500)
+  await pause(5_000)
   isMeasured = true
   const start = performance.now()
   const cpuBefore = cpuSeconds(pid)
@@ -90,14 +91,21 @@ const port = await freePort()
 const broker = await startEmqttd({
   more: ["[http]", `port = ${port}`, `keys_file = ${JSON.stringify(keysFile)}`]
 })
+const floorPort = await freePort()
+const serve = `Bun.serve({ port: ${floorPort}, hostname: "127.0.0.1", fetch: async (request) => {
+  await request.json()
+  return Response.json({ reason: "Success", reason_code: 0, receivers: 0 })
+} })`
+const floor = await startProcess([process.execPath, "-e", serve], floorPort, scratchFolder())
 try {
-  for (const [name, size] of [["single", 1], ["list", 100]] as const) {
+  const rows = [["single", 1, port, broker], ["list", 100, port, broker], ["floor", 1, floorPort, floor]] as const
+  for (const [name, size, target, { pid }] of rows) {
     const request = requestWith(size === 1 ? message : Array.from({ length: size }, () => message))
-    const { perCpuSecond, perSecond } = await load(port, broker.pid, request)
+    const { perCpuSecond, perSecond } = await load(target, pid, request)
     const count = (requests: number) => Math.round(requests * size).toLocaleString("en").padStart(9)
     console.log(`${name.padEnd(8)}${count(perSecond)} messages/s${count(perCpuSecond)} messages for each CPU second`)
   }
 } finally {
-  await broker.stop()
+  await Promise.all([broker.stop(), floor.stop()])
   fs.rmSync(folder, { recursive: true, force: true })
 }

@@ -6,12 +6,13 @@ import { DurableBroker } from "../support/durableBroker.ts"
 import { engineWith } from "../support/engineWith.ts"
 import { stopClock } from "../support/stopClock.ts"
 
-it("the subscriber's PUBACKs take the place of most commits", async () => {
-  let commits = 0
+const setup = async () => {
+  const store = { commits: 0, messages: 0 }
   const open = Effect.map(openMemory, (engine) =>
     engineWith(engine, {
       commit: (changes, now) => {
-        commits++
+        store.commits++
+        store.messages += changes.messages.length
         return Effect.delay(engine.commit(changes, now), 100)
       }
     }))
@@ -23,6 +24,19 @@ it("the subscriber's PUBACKs take the place of most commits", async () => {
   // So the publisher has no slack, and each PUBACK is prompt.
   stopClock(broker.broker)
   const take = async () => subscriber.acknowledge(await subscriber.receive("publish"))
-  for (let sent = 0; sent < 100; sent++) await Promise.all([publisher.publish("q", `${sent}`, { qos: 1 }), take()])
-  expect(commits).toBeLessThan(50)
+  const send = (payload) => Promise.all([publisher.publish("q", payload, { qos: 1 }), take()])
+  return { store, send }
+}
+
+it("the subscriber's PUBACKs take the place of most commits", async () => {
+  const { send, store } = await setup()
+  for (let sent = 0; sent < 100; sent++) await send(`${sent}`)
+  expect(store.commits).toBeLessThan(50)
+})
+
+it("large messages are rarely written, also with two of them under way", async () => {
+  const { send, store } = await setup()
+  const picture = Buffer.alloc(512 * 1024)
+  for (let sent = 0; sent < 100; sent += 2) await Promise.all([send(picture), send(picture)])
+  expect(store.messages).toBeLessThan(10)
 })

@@ -208,7 +208,7 @@ describe("Message.detach", () => {
   })
 
   it("copies nothing if the chunk is small or mostly the message", () => {
-    for (const message of [inChunk(4_096, 64), inChunk(65_536, 40_000)]) {
+    for (const message of [inChunk(4_096, 64), inChunk(65_536, 40_000), inChunk(131_072, 65_536)]) {
       const { buffer } = message
       message.detach()
       assert.strictEqual(message.buffer, buffer)

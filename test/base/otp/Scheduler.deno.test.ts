@@ -212,6 +212,16 @@ describe("Scheduler", () => {
     assert.strictEqual(tidied, 10)
   })
 
+  it("runs a later task after the flushes of this turn", async () => {
+    const [scheduler, log] = [new Scheduler(), []]
+    scheduler.enqueue(task(() => {
+      scheduler.enqueueLater(task(() => void log.push("later")))
+      scheduler.enqueueFlush(task(() => void log.push("flush")))
+    }))
+    await settle(scheduler)
+    assert.deepStrictEqual(log, ["flush", "later"])
+  })
+
   it("reports slow tasks", async () => {
     let now = 0
     const slow: Array<[Task, number]> = []

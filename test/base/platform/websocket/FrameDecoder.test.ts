@@ -30,6 +30,20 @@ describe("FrameDecoder", () => {
     assert.strictEqual(payload.buffer, own.buffer)
   })
 
+  it("unmasks a payload wherever its chunk lies in memory, and wherever it is cut", () => {
+    const text = "0123456789abcdefghijklmnopqrstuvwxyz".repeat(2)
+    const frames = Buffer.concat([clientFrame(2, text), clientFrame(2, text.slice(1))])
+    for (let offset = 0; offset < 4; offset++) {
+      for (let cut = 0; cut < frames.length; cut++) {
+        const decoder = new FrameDecoder(1000)
+        const memory = Buffer.concat([Buffer.alloc(offset), frames, Buffer.alloc(3)])
+        const chunks = [memory.subarray(offset, offset + cut), memory.subarray(offset + cut, -3)]
+        assert.strictEqual(chunks.map((chunk) => decoder.decode(chunk).toString()).join(""), text + text.slice(1))
+        assert.deepStrictEqual([...memory.subarray(0, offset), ...memory.subarray(-3)], Array(offset + 3).fill(0))
+      }
+    }
+  })
+
   it("decodes the masked example of section 5.7", () => {
     assert.deepStrictEqual(endOf(hex("82 85 37 fa 21 3d 7f 9f 4d 51 58")), ["Hello", undefined, false])
   })
