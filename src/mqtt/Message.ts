@@ -1,4 +1,4 @@
-import { Buffer } from "node:buffer"
+import { Buffer, isUtf8 } from "node:buffer"
 import type { Attempts } from "./Attempts.ts"
 import type { Mark } from "./bridgeMark.ts"
 import { haveControlBytes } from "./controlCharacters.ts"
@@ -22,7 +22,6 @@ import {
   writeString
 } from "./publishProperties.ts"
 import { ReasonCode } from "./ReasonCode.ts"
-import { isValidUtf8 } from "./scanUtf8.ts"
 import { hasMoreBytes, levelsOf, validateTopicName } from "./Topic.ts"
 import { TopicName, type TopicTable } from "./TopicTable.ts"
 import { variableByteIntegerSize, writeVariableByteInteger } from "./variableByteInteger.ts"
@@ -296,9 +295,7 @@ export class Message implements Frame, PublishBytes {
 
   /** True if the payload is not UTF-8 although its Payload Format Indicator says so. Decodes nothing. */
   get breaksPayloadFormat(): boolean {
-    const { buffer, end } = this
-    const payload = end - this.payloadLength
-    return declareUtf8(buffer, propertiesStart(this), payload) && !isValidUtf8(buffer, payload, end)
+    return declareUtf8(this.buffer, propertiesStart(this), this.end - this.payloadLength) && !isUtf8(this.payload)
   }
 
   /** Decoded on first use. */

@@ -2,7 +2,6 @@
  * Checks in one pass that bytes are well-formed UTF-8, and finds the characters that MQTT restricts.
  * Every received string passes this check before it becomes a JavaScript string.
  */
-import { isUtf8 } from "node:buffer"
 
 /** The bytes are not well-formed UTF-8: an overlong or truncated form, a surrogate, or a code point above U+10FFFF. */
 export const illFormed = -1
@@ -42,9 +41,6 @@ export const scanUtf8 = (buffer: Uint8Array, start: number, end: number): number
   return seen
 }
 
-/** From this size on, the runtime's check makes up for the cost of a view. */
-const nativeFrom = 128
-
 /** For payloads with Payload Format Indicator 1, which may have U+0000. */
 export const isValidUtf8 = (buffer: Uint8Array, start: number, end: number): boolean =>
-  end - start < nativeFrom ? scanUtf8(buffer, start, end) !== illFormed : isUtf8(buffer.subarray(start, end))
+  scanUtf8(buffer, start, end) !== illFormed

@@ -24,7 +24,13 @@ const setup = async () => {
   // So the publisher has no slack, and each PUBACK is prompt.
   stopClock(broker.broker)
   const take = async () => subscriber.acknowledge(await subscriber.receive("publish"))
-  const send = (payload) => Promise.all([publisher.publish("q", payload, { qos: 1 }), take()])
+  const send = async (...payloads) => {
+    for (const [at, payload] of payloads.entries()) {
+      publisher.send({ cmd: "publish", topic: "q", payload, qos: 1, messageId: at + 1, dup: false, retain: false })
+    }
+    for (const _ of payloads) await take()
+    for (const _ of payloads) await publisher.receive("puback")
+  }
   return { store, send }
 }
 
@@ -37,6 +43,6 @@ it("the subscriber's PUBACKs take the place of most commits", async () => {
 it("large messages are rarely written, also with two of them under way", async () => {
   const { send, store } = await setup()
   const picture = Buffer.alloc(512 * 1024)
-  for (let sent = 0; sent < 100; sent += 2) await Promise.all([send(picture), send(picture)])
+  for (let sent = 0; sent < 100; sent += 2) await send(picture, picture)
   expect(store.messages).toBeLessThan(10)
 })
