@@ -41,7 +41,7 @@ const benchmarks = new Map(Object.entries<Benchmark>({
     command: ["scripts/bench/bench.ts", "connect"]
   },
   original: {
-    does: "measure the benchmark of the Erlang emqttd, into docs/reference/benchmarks.md and README.md",
+    does: "measure the benchmark of the Erlang emqttd, into docs/reference/benchmarks.md",
     variables: "CLIENTS=200000 WARMUP=20 SECS=20",
     needs: "executable",
     command: ["scripts/bench/original.ts"]
@@ -185,7 +185,7 @@ const benchmarks = new Map(Object.entries<Benchmark>({
     command: ["scripts/bench/soak.ts"]
   },
   sizing: {
-    does: "measure memory, disk and writes for each client and message, into docs/reference/sizing.md",
+    does: "measure memory, disk and writes for each client and message, into docs/operate/sizing.md",
     needs: "executable",
     command: ["scripts/bench/sizing.ts"]
   },

@@ -73,7 +73,8 @@ const run = async (kafka: Kafka, start: typeof withSink, load: ReadonlyArray<str
 }
 
 const withRange = (values: ReadonlyArray<number>): string =>
-  `${grouped(median(values))} (${grouped(Math.min(...values))} to ${grouped(Math.max(...values))})`
+  grouped(median(values)) +
+  (values.length === 1 ? "" : ` (${grouped(Math.min(...values))} to ${grouped(Math.max(...values))})`)
 
 if (missingKafka !== undefined) throw new Error(missingKafka)
 buildLoadGenerator()
@@ -105,7 +106,7 @@ const section = [
   `${dateAndHardware()}; ` +
   `\`MOSQUITTO=… RUNS=${runs} SECS=${seconds} WARMUP=${warmup} make bench WHAT=kafka\`.`,
   `100 publishers send 200 bytes with QoS 1 into 12 partitions of one node of Kafka ${kafkaVersions.newest}. ` +
-  "The figures are messages per CPU second, without Kafka's time: the median, and the range of the runs. " +
+  "The figures are messages per CPU second, without Kafka's time: the median, and the range of several runs. " +
   "A run at the fixed rate takes five times as long.",
   "",
   `| load | emqttd, queue on disk | ${peer.title} and a bridge in Go, queue in memory | ratio |`,

@@ -83,5 +83,4 @@ console.log(table)
 if (clients === allClients) {
   const setup = `${dateAndHardware()}; \`make bench WHAT=original\`.`
   writeSection("reference/benchmarks.md", "bench WHAT=original", `${setup}\n\n${table}`)
-  writeSection("../README.md", "bench WHAT=original", table)
 }

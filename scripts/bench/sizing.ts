@@ -203,7 +203,7 @@ const diskOf = (one: Example): number =>
 
 const text = [
   `Measured with \`make bench WHAT=sizing\` on ${hardware()}, ${os.type()}, SQLite.`,
-  "## Memory per client",
+  "### Memory per client",
   table(["item", "resident memory"], [
     ["idle worker", sizeOf(memory.worker)],
     ["TCP client with one subscription", sizeOf(memory.tcp)],
@@ -213,16 +213,16 @@ const text = [
     ["further subscription", sizeOf(memory.subscription)],
     ["retained message of 64 bytes", sizeOf(memory.retained)]
   ]),
-  "## Disk space per message",
+  "### Disk space per message",
   table(["payload", "64 bytes", "1,024 bytes"], [
     ["queued message", sizeOf(queued.small), sizeOf(queued.large)],
     ["message of history", sizeOf(history.small), sizeOf(history.large)]
   ]),
-  "## SD card writes per day",
+  "### SD card writes per day",
   "A home has 60 devices that send 3 messages of 80 bytes a second: 90 % retained with QoS 0, and 10 % with QoS 1. " +
   "A connected persistent session receives them. The broker has 1 GiB of memory and the default settings.",
   await smallMachine(),
-  "## Examples",
+  "### Examples",
   "Each client has a persistent session and two subscriptions. Payloads have 64 bytes.",
   table(["", ...examples.map(({ name }) => name)], [
     ["clients", ...examples.map((one) => `${grouped(one.clients)} ${one.transport.toUpperCase()}`)],
@@ -237,5 +237,5 @@ const text = [
 ].join("\n\n")
 console.log(text)
 if (["SCALE", "SECS", "WARMUP", "EMQTTD"].every((name) => !process.env[name])) {
-  writeSection("reference/sizing.md", "bench WHAT=sizing", text)
+  writeSection("operate/sizing.md", "bench WHAT=sizing", text)
 }

@@ -79,7 +79,7 @@ const section = [
   `| CPU time until then | ${figure(({ cpuMillis }) => cpuMillis)} ms |`
 ].join("\n")
 console.log(section)
-// docs/reference/sizing.md has the memory of an idle broker.
+// docs/operate/sizing.md#measured-figures has the memory of an idle broker.
 console.log(`| resident memory ${idleMillis / 1000} s later | ${figure(({ residentMB }) => residentMB)} MB |`)
 console.log(`| the part of it that is anonymous memory | ${figure(({ anonymousMB }) => anonymousMB)} MB |`)
 writeSection("reference/benchmarks.md", "bench WHAT=startup", section)

@@ -1,8 +1,8 @@
-// Writes docs/reference/conformance.md from the statements and results in this folder, and from the clause tags in src/**/*.ts and
+// Writes docs/reference/conformance.md and dist/conformance.md from the statements and results in this folder, and from the clause tags in src/**/*.ts and
 // test/**/*.test.ts. It fails and lists the gaps if a statement has no line in src or no test, or if a tag names an
 // unknown statement. With --check it writes nothing, and also fails if the document is out of date.
 
-import { readdirSync, readFileSync, writeFileSync } from "node:fs"
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { render } from "./render.ts"
 import { Conformance, scanSource, scanTest, type Statement } from "./scan.ts"
@@ -24,15 +24,15 @@ for (const file of filesUnder("src", ".ts")) conformance.addLocations(scanSource
 for (const file of filesUnder("test", ".test.ts")) conformance.addProofs(scanTest(file, read(file)))
 
 const gaps = conformance.gaps()
-const text = render(conformance, JSON.parse(read("scripts/conformance/results.json")))
+const pages = render(conformance, JSON.parse(read("scripts/conformance/results.json")))
 if (process.argv.includes("--check")) {
-  // The check ignores line numbers. The next build corrects them.
-  const withoutLines = (table: string) => table.replaceAll(/(:|#L)\d+/g, "")
-  if (withoutLines(read("docs/reference/conformance.md")) !== withoutLines(text)) {
+  if (read("docs/reference/conformance.md") !== pages.summary) {
     gaps.push("docs/reference/conformance.md is out of date. Run bun scripts/conformance/build.ts")
   }
 } else {
-  writeFileSync(document, text)
+  writeFileSync(document, pages.summary)
+  mkdirSync(join(root, "dist"), { recursive: true })
+  writeFileSync(join(root, "dist/conformance.md"), pages.statements)
 }
 for (const gap of gaps) console.error(gap)
 console.log(`${statements.length} statements, ${gaps.length} gaps`)

@@ -1,5 +1,5 @@
-// Makes the text of docs/reference/conformance.md: a summary, and a table for each version of MQTT in the order of the
-// standard's chapters. Used by build.ts.
+// Makes the summary in docs/reference/conformance.md, and the statements in dist/conformance.md: a table for each version
+// of MQTT in the order of the standard's chapters. Used by build.ts.
 // Invariant: every row has four cells, and none is empty.
 
 import type { Results } from "./runPairs.ts"
@@ -52,8 +52,7 @@ const chapterOf = (number: string): string => {
 const numberOf = (row: Row): string => row.statement.id.replace(/^MQTT\d*-/, "")
 const escaped = (text: string): string =>
   text.replace(/\|/g, "\\|").replace(/</g, "&lt;").replace(/\[/g, "\\[").replace(/\*/g, "\\*").replace(/\$/g, "&#36;")
-const link = (text: string, location: Location): string =>
-  `[${escaped(text)}](../../${location.file}#L${location.line})`
+const link = (text: string, location: Location): string => `[${escaped(text)}](../${location.file}#L${location.line})`
 const shortFile = (file: string): string => file.replace(/^(?:src|test)\//, "")
 
 /** Shows the first `most` links, and the number of the others. */
@@ -103,7 +102,7 @@ const resultsTable = (results: Results): ReadonlyArray<string> => {
   ]
 }
 
-export const render = (conformance: Conformance, results: Results): string => {
+export const render = (conformance: Conformance, results: Results): { summary: string; statements: string } => {
   const sections = versions.map((version) => ({
     version,
     rows: Array.from(conformance.rows.values()).filter((row) => row.statement.id.startsWith(version.prefix))
@@ -111,9 +110,9 @@ export const render = (conformance: Conformance, results: Results): string => {
   const summary = sections.map(({ rows, version }) => {
     const due = rows.filter(applies)
     const tests = new Set(rows.flatMap((row) => row.proofs.map((proof) => `${proof.file}:${proof.line}`))).size
-    return `| [${version.name}](#${
-      version.name.toLowerCase().replace(/[^a-z0-9 ]/g, "").replace(/ /g, "-")
-    }) | ${rows.length} | ${due.length} | ${due.filter(proven).length} | ${rows.length - due.length} | ${tests} |`
+    return `| ${version.name} | ${rows.length} | ${due.length} | ${due.filter(proven).length} | ${
+      rows.length - due.length
+    } | ${tests} |`
   })
   const bodies = sections.map(({ rows, version }) => {
     const groups = new Map<string, Array<Row>>()
@@ -129,24 +128,17 @@ export const render = (conformance: Conformance, results: Results): string => {
     )
     return `## ${version.name}\n\nSource: ${version.source}.\n\n${parts.join("\n\n")}`
   })
-  return [
+  const page = [
     "# Conformance",
     "",
-    "This page lists every normative statement of the MQTT standards, with the line of code that enforces it and the test that proves",
-    "it against a running broker. If a statement does not apply, the table gives the reason. The statements are short summaries;",
-    "the text of the standard is binding.",
-    "",
-    "Do not edit this page. `bun scripts/conformance/build.ts` writes it from the clause tags in `src` and in the titles of tests. The",
-    "script fails if a statement has no code or no test.",
+    "Each normative statement of the MQTT standards that applies to a broker has a line of code that enforces it, and a test that proves it. `make check` fails otherwise.",
     "",
     "| version | statements | apply | enforced and proved | do not apply | tests |",
     "| --- | --: | --: | --: | --: | --: |",
     ...summary,
     "",
-    "The numbers are those of the standards. MQTT 5.0 has no statement 2.2.1-1.",
-    "",
     "`make conformance` runs the tests in `test/product/conformance` over [each transport](../internals/testing.md#other-transports) on both runtimes,",
-    "and writes its results here. It is a part of `make release-check`.",
+    "and writes this page. It also writes `dist/conformance.md`, which lists each statement with its code and its tests, or the reason why it does not apply.",
     "",
     ...resultsTable(results),
     "",
@@ -157,8 +149,9 @@ export const render = (conformance: Conformance, results: Results): string => {
     "| statement | the client | the broker | strict behaviour |",
     "| --- | --- | --- | --- |",
     ...tolerances.map(({ broker, clause, client, strict }) => `| ${clause} | ${client} | ${broker} | ${strict} |`),
-    "",
-    bodies.join("\n\n"),
     ""
-  ].join("\n")
+  ]
+  const preface = "The statements are short summaries, and the text of the standard is binding. " +
+    "The numbers are those of the standards. MQTT 5.0 has no statement 2.2.1-1."
+  return { summary: page.join("\n"), statements: `${["# Normative statements", preface, ...bodies].join("\n\n")}\n` }
 }

@@ -1,5 +1,5 @@
 // Makes the list in docs/reference/commands.md from the help of the command line.
-import { Option } from "effect"
+import { Array, Option } from "effect"
 import type { HelpDoc } from "effect/cli"
 import { code, type Lines, prose, sentence, table } from "./markdown.ts"
 
@@ -11,7 +11,18 @@ const flagRow = (flag: HelpDoc.FlagDoc): Lines => {
   return [[...flag.aliases, long].map(code).join(", "), described(flag)]
 }
 
-const commandLines = (doc: HelpDoc.HelpDoc): Lines => {
+/** A flag is explained once if this many commands describe it alike. */
+const commonFrom = 8
+
+const commonFlags = (docs: ReadonlyArray<HelpDoc.HelpDoc>): ReadonlyArray<Lines> => {
+  const alike = Map.groupBy(docs.flatMap(({ flags }) => flags.map(flagRow)), (row) => row.join())
+  const common = [...alike.values()].filter(({ length }) => length >= commonFrom).sort((a, b) => b.length - a.length)
+  return Array.dedupeWith(common.flatMap((rows) => rows.slice(0, 1)), ([one], [other]) => one === other)
+}
+
+const commandLines = (doc: HelpDoc.HelpDoc, common: ReadonlyArray<Lines>): Lines => {
+  const isCommon = (flag: HelpDoc.FlagDoc) => common.some((row) => row.join() === flagRow(flag).join())
+  const shared = doc.flags.filter(isCommon).map(({ name }) => code(`--${name}`))
   const name = doc.usage.replace(/ [<[].*/, "")
   const isRoot = name === "emqttd"
   const commands = (doc.subcommands ?? []).flatMap((group) => group.commands)
@@ -29,8 +40,9 @@ const commandLines = (doc: HelpDoc.HelpDoc): Lines => {
     ...(commands.length > 0 ? [] : [`Usage: ${code(doc.usage)}`, ""]),
     ...table(["argument or flag", "effect"], [
       ...(doc.args ?? []).map((argument) => [code(`<${argument.name}>`), described(argument)]),
-      ...[...doc.flags, ...(isRoot ? doc.globalFlags ?? [] : [])].map(flagRow)
+      ...[...doc.flags.filter((flag) => !isCommon(flag)), ...(isRoot ? doc.globalFlags ?? [] : [])].map(flagRow)
     ]),
+    ...(shared.length === 0 ? [] : [`[Common flags](#common-flags): ${shared.join(", ")}.`, ""]),
     ...(examples.length === 0 ? [] : ["```console", ...examples, "```", ""]),
     ...table(
       ["subcommand", "purpose"],
@@ -40,4 +52,12 @@ const commandLines = (doc: HelpDoc.HelpDoc): Lines => {
 }
 
 /** `docs` is the result of scripts/release/helpDocs.ts. */
-export const commandsPage = (docs: ReadonlyArray<HelpDoc.HelpDoc>): Lines => docs.flatMap(commandLines)
+export const commandsPage = (docs: ReadonlyArray<HelpDoc.HelpDoc>): Lines => {
+  const common = commonFlags(docs)
+  return [
+    "## Common flags",
+    "",
+    ...table(["flag", "effect"], common),
+    ...docs.flatMap((doc) => commandLines(doc, common))
+  ]
+}

@@ -1,5 +1,5 @@
 // Makes the list in docs/reference/metrics.md. Gauges exist only in a running broker, so their names and help come from
-// the text of their source. test/product/docs/guides/interfaces.release.test.ts compares the page with a broker.
+// the text of their source. test/product/docs/guides/interfaces.long.test.ts compares the page with a broker.
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { counterFamilies, timeFamilies } from "../../src/metrics/counterFamilies.ts"

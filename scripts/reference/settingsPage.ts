@@ -1,5 +1,6 @@
 // Makes the list in docs/reference/settings.md from the declarations of the settings.
 import { Schema } from "effect"
+import { getOrInsert } from "../../src/base/std/collections.ts"
 import type { Catalog } from "../../src/config/Catalog.ts"
 import { commonTasks } from "../../src/config/settingsByTask.ts"
 import { tomlValue } from "../../src/config/renderSettings.ts"
@@ -24,15 +25,18 @@ const explained = (explanation: string | undefined, shape?: ValueShape): Lines =
   )
 }
 
-const settingLines = (parent: string, section: Section, one: Setting): Lines => {
+/** `explainedAt` has the first setting with each text. Back ends share many of their keys. */
+const settingLines = (parent: string, section: Section, one: Setting, explainedAt: Map<string, string>): Lines => {
   const name = `${parent}.${one.key}`
+  const text = explained(one.explanation, one.codec.shape)
+  const first = getOrInsert(explainedAt, [one.key, ...text].join("\n"), () => name)
   const facts = [
     one.fields !== undefined
       ? `A list of tables, each written as ${code(`[[${name}]]`)}.`
       : one.marks.includes("required")
       ? `Required. Example: ${code(defaultOf(one))}.`
       : `Default: ${code(defaultOf(one))}.`,
-    isLive(section, one) ? "Applies on reload." : "Needs a restart.",
+    ...(isLive(section, one) ? [] : ["Needs a restart."]),
     ...(one.marks.includes("uniform") ? ["Same on all nodes."] : []),
     ...(isFileOnly(section, one) ? ["Cannot be stored."] : [])
   ]
@@ -41,8 +45,8 @@ const settingLines = (parent: string, section: Section, one: Setting): Lines => 
     "",
     facts.join(" "),
     "",
-    ...explained(one.explanation, one.codec.shape),
-    ...Object.values(one.fields ?? {}).flatMap((inner) => settingLines(name, section, inner))
+    ...first === name ? text : [`As [${code(first)}](#${first.toLowerCase().replaceAll(".", "")}).`, ""],
+    ...Object.values(one.fields ?? {}).flatMap((inner) => settingLines(name, section, inner, explainedAt))
   ]
 }
 
@@ -53,6 +57,17 @@ const commonRow = (catalog: Catalog, key: string): Lines => {
   const one = declarationOf(catalog, key)
   const heading = sectionOf(catalog, key)?.example === undefined ? key : key.replace(/\.\w+\./, ".name.")
   return [`[${code(key)}](#${heading.replaceAll(".", "")})`, prose(summaryOf(one.explanation))]
+}
+
+const sectionLines = (sections: ReadonlyArray<readonly [string, Section]>): Lines => {
+  const explainedAt = new Map<string, string>()
+  return sections.flatMap(([name, section]) => [
+    `## ${name}`,
+    "",
+    ...explained(section.explanation),
+    ...Object.values(withoutOwnKeys.has(name) ? {} : section.fields)
+      .flatMap((one) => settingLines(section.example === undefined ? name : `${name}.NAME`, section, one, explainedAt))
+  ])
 }
 
 export const settingsPage = (catalog: Catalog, sections: ReadonlyArray<readonly [string, Section]>): Lines => [
@@ -69,11 +84,5 @@ export const settingsPage = (catalog: Catalog, sections: ReadonlyArray<readonly 
   "",
   `Tables: ${sections.map(([name]) => `[${name}](#${name})`).join(", ")}.`,
   "",
-  ...sections.flatMap(([name, section]) => [
-    `## ${name}`,
-    "",
-    ...explained(section.explanation),
-    ...Object.values(withoutOwnKeys.has(name) ? {} : section.fields)
-      .flatMap((one) => settingLines(section.example === undefined ? name : `${name}.NAME`, section, one))
-  ])
+  ...sectionLines(sections)
 ]

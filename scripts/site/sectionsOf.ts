@@ -28,8 +28,8 @@ const piecesOf = (text: string): ReadonlyArray<string> => {
 }
 
 export const sectionsOf = (file: string, part: string, html: string): ReadonlyArray<Section> => {
-  // These pages have many words and answer no question.
-  if (file === "README.md" || file === "reference/conformance.md") return []
+  // The list of pages has many words and answers no question.
+  if (file === "README.md") return []
   const text = html.slice(html.indexOf("<main"), html.indexOf("<footer"))
   const found = [...text.matchAll(/<h(\d) id="([^"]*)"[^>]*>([^]*?)<\/h\1>([^]*?)(?=<h\d id=|$)/g)]
   const title = textOf(found[0]?.[3] ?? "")

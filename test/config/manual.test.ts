@@ -157,7 +157,14 @@ describe("etc/all-settings.toml", () => {
       [...catalog.knownKeys].filter(([table]) => table !== "http_listeners.*").flatMap(([table, keys]) =>
         keys.map((key) => `${table}.${key}`)
       ).filter((key) =>
-        !["bridges.*.topics", "quotas.users", "shared.groups", "rewrite.rules", "auto_subscribe.topics"].includes(key)
+        ![
+          "bridges.*.topics",
+          "retain.expiry_by_topic",
+          "quotas.users",
+          "shared.groups",
+          "rewrite.rules",
+          "auto_subscribe.topics"
+        ].includes(key)
       )
         .toSorted()
     )
@@ -168,9 +175,9 @@ describe("etc/all-settings.toml", () => {
   })
 })
 
-describe("docs/reference/import.md", () => {
+describe("docs/reference/differences.md", () => {
   it("has the current defaults in its last column", () => {
-    const rows = read("docs/reference/import.md").matchAll(/^\| .*\(`(\w+)\.(\w+)`\) .*\| +(\S+) +\|$/gm)
+    const rows = read("docs/reference/differences.md").matchAll(/^\| .*\(`(\w+)\.(\w+)`\) .*\| +(\S+) +\|$/gm)
     const stated = [...rows].map(([, table = "", key = "", value]) => [`${table}.${key}`, value])
     const tree = settingsTree(defaultSettings)
     const inForce = stated.map(([path = ""]) => [path, String(valueAt(tree, path.split(".")))])

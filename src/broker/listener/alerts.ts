@@ -26,7 +26,7 @@ export const addressLimit: AlertKind = {
 }
 
 const replaceIt = "Replace the file, and run: emqttd ctl reload"
-const aboutChecks = "docs/reference/tls-checks.md"
+const aboutChecks = "docs/reference/certificates.md#checks-of-tls"
 
 export const tlsUnusable: AlertKind = {
   name: "tls_unusable",

@@ -56,8 +56,8 @@ export const askAndPrint = <A, E>(call: ApiCall<A, E>, linesOf: (response: A) =>
   Effect.flatMap(ask(call), (response) => print(response, linesOf))
 
 /** Finds the node first, so that nobody types a secret for a command with a wrong flag. */
-export const askSecret = (name: string) =>
-  Effect.andThen(nodeClient, Effect.catch(askPassword(plain(name)), ({ message }) => wrongUsage(message)))
+export const askSecret = (name: string, mayBeEmpty = false) =>
+  Effect.andThen(nodeClient, Effect.catch(askPassword(plain(name), mayBeEmpty), ({ message }) => wrongUsage(message)))
 
 /** A subcommand checks its own arguments. An error of the endpoint's schema would blame the node instead. */
 export const wrongUsage = (message: string) => exitWith(ExitCode.Usage, [`emqttd: ${message}`])

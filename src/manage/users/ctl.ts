@@ -89,6 +89,14 @@ const addGenerated = ({ names, ...options }: UsersToGenerate) => {
     )).pipe(Effect.ensuring(Effect.suspend(() => users.length === 0 ? Effect.void : printPasswords({ users }, users))))
 }
 
+/** Returns undefined if the person at the terminal wants a generated password. */
+const askSecretOrGenerate = Effect.fnUntraced(function* (name: string) {
+  if (process.stdin.isTTY !== true || name === "-") return yield* askSecret(name)
+  yield* nodeClient
+  printNotice("Leave the password empty to get a generated one. Devices log in much faster with it.")
+  return (yield* askSecret(name, true)) || undefined
+})
+
 const add = Command.make("add", {
   name: namedArgument("name", nameText),
   generate,
@@ -100,7 +108,8 @@ const add = Command.make("add", {
   Effect.gen(function* () {
     const noteRights = (added = "") =>
       ownTopics || superuser || tenant !== undefined ? Effect.void : noteWideRights(added)
-    if (generate) {
+    const password = generate ? undefined : yield* askSecretOrGenerate(name)
+    if (password === undefined) {
       if (ownTopics && name === "-") {
         return yield* wrongUsage(`--own-topics takes one name. For many users, add one access rule that allows "%u/#".`)
       }
@@ -110,7 +119,6 @@ const add = Command.make("add", {
       yield* noteRights(names[0])
       return yield* offerActivation("users", enable, tenant)
     }
-    const password = yield* askSecret(name)
     if (ownTopics) yield* offerActivation("rules", enable)
     yield* ask((api) => api.users.add({ payload: { name, password, superuser, own_topics: ownTopics, tenant } }))
     const added = parseName(name, tenant).full

@@ -1,4 +1,4 @@
-// The broker's own CAs in a cluster of brokers in this process. product/docs/guides/rotateCa.release.test.ts has the commands.
+// The broker's own CAs in a cluster of brokers in this process. product/docs/guides/rotateCa.long.test.ts has the commands.
 import { afterEach, assert, it } from "@effect/vitest"
 import { Effect } from "effect"
 import mqtt from "mqtt"

@@ -194,8 +194,8 @@ describe("the search", () => {
     assert.deepStrictEqual(results[0]?.excerpt, ["It has a ", "queue", "."])
   })
 
-  it("leaves out moved pages and the conformance table", () => {
-    assert.isEmpty(sections.filter(({ address }) => !address.includes("/") || address.includes("/conformance.")))
+  it("leaves out the list of pages", () => {
+    assert.isEmpty(sections.filter(({ address }) => !address.includes("/")))
   })
 })
 

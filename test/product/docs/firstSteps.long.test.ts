@@ -4,7 +4,7 @@ import { assert, it } from "@effect/vitest"
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
-import { expect, onTestFinished } from "vitest"
+import { onTestFinished } from "vitest"
 import { projectRoot } from "../../support/brokerCommand.ts"
 import { freePort } from "../../support/freePort.ts"
 import { brokerInShell, Terminal, terminalMissing } from "../../support/Terminal.ts"
@@ -47,20 +47,11 @@ it.skipIf(terminalMissing !== undefined)("the first steps of the README work as 
     return terminal
   }
   let broker: Terminal | undefined
-  assert.isAbove(steps.length, 8)
+  assert.isAbove(steps.length, 6)
   for (const { command, comment } of steps) {
     assert.match(command, /^emqttd(?: (?:init|ctl|pub|sub)\b(?!.* -h | -p (?!8883))|$)/, "the test cannot run this")
     if (command === "emqttd") {
       broker = await startBroker()
-      continue
-    }
-    if (comment.startsWith("soon shows: ")) {
-      const output = async () => {
-        const terminal = type(command)
-        await terminal.exitCode
-        return terminal.text
-      }
-      await expect.poll(output, { interval: 1_000, timeout: 90_000 }).toContain(comment.slice("soon shows: ".length))
       continue
     }
     const terminal = type(command)
@@ -76,7 +67,10 @@ it.skipIf(terminalMissing !== undefined)("the first steps of the README work as 
       await terminal.givePassword("for the dashboard")
       await terminal.answer("Type of the channel", "")
       await terminal.shows("admin (logs in to the dashboard)")
-    } else if (comment.includes("asks for a password")) await terminal.givePassword("PASSWORD")
+    } else if (comment.includes("Enter generates")) {
+      await terminal.answer("Password for ", "")
+      await terminal.shows("boiler:")
+    }
     assert.strictEqual(await terminal.exitCode, 0, `${command}\n${terminal.text}`)
     assert.notMatch(terminal.text, /no effect|not ask|To do/, command)
     if (comment.startsWith("prints: ")) assert.strictEqual(terminal.text.trim(), comment.slice("prints: ".length))

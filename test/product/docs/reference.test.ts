@@ -1,4 +1,4 @@
-// The handwritten lists of the reference agree with the source. test/product/docs/guides/interfaces.release.test.ts compares others
+// The handwritten lists of the reference agree with the source. test/product/docs/guides/interfaces.long.test.ts compares others
 // with a running broker.
 import { assert, it } from "@effect/vitest"
 import * as fs from "node:fs"

@@ -343,7 +343,7 @@ function* ofCiphers({ ciphers = "", table }: TlsSetup): Iterable<Found> {
   const isNoneLeft = unsupported.length === names.length
   const message = `The runtime does not support ${unsupported.join(", ")}. ` +
     (isNoneLeft ? "No cipher suite is left for TLS 1.2. " : "") +
-    "Use OpenSSL's names of the cipher suites in docs/reference/tls-checks.md."
+    "Use OpenSSL's names of the cipher suites in docs/reference/certificates.md#checks-of-tls."
   const found = mistake({ setting: `${table}.ciphers` }, "ciphers", message)
   yield isNoneLeft ? found : { ...found, alerting: otherCiphersServe }
 }

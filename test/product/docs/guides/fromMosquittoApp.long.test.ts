@@ -4,7 +4,7 @@ import * as fs from "node:fs"
 import { mosquittoMissing } from "../../../support/Mosquitto.ts"
 import { canRunGuides, Guide } from "./Guide.ts"
 
-const page = "docs/guides/from-mosquitto-app.md"
+const page = "docs/guides/home-assistant.md"
 const read = (file: string) => fs.readFileSync(new URL(`../../../../${file}`, import.meta.url), "utf8")
 
 it("the guide adds the options that Mosquitto's app lacks", () => {
