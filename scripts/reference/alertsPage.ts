@@ -11,9 +11,9 @@ const timeText = (millis: number): string => {
   return counted(millis / size, unit)
 }
 
-const endOf = ({ ends }: AlertKind): string => {
-  if (ends === "acknowledgement") return "It stays until an operator acknowledges it."
-  return ends === "check" ? "It ends when its cause is gone." : `It ends ${timeText(ends)} after its last event.`
+const endOf = ({ ends }: AlertKind): Lines => {
+  if (ends === "acknowledgement") return ["It stays until an operator acknowledges it."]
+  return ends === "check" ? [] : [`It ends ${timeText(ends)} after its last event.`]
 }
 
 /** A command stands at the end of a sentence, or of its first part. */
@@ -27,10 +27,9 @@ const entryOf = (kind: AlertKind): Lines => {
   return [
     `### ${code(name)}`,
     "",
-    `**${prose(title)}.** ${withCommands(advice)} Manual: ${prose(manual)}.`,
-    "",
     [
-      endOf(kind),
+      `**${prose(title)}.** ${withCommands(advice)} Manual: ${prose(manual)}.`,
+      ...endOf(kind),
       ...delayMillis === 0 ? [] : [`Channels get it once it has lasted ${timeText(delayMillis)}.`],
       ...counters.length === 0 ? [] : [`Counted in ${counterList(counters)}.`]
     ].join(" "),

@@ -1,7 +1,7 @@
 // Makes the list in docs/reference/commands.md from the help of the command line.
 import { Array, Option } from "effect"
 import type { HelpDoc } from "effect/cli"
-import { code, type Lines, prose, sentence, table } from "./markdown.ts"
+import { code, type Lines, prose, sentence } from "./markdown.ts"
 
 const described = ({ description }: HelpDoc.FlagDoc | HelpDoc.ArgDoc): string =>
   prose(Option.getOrElse(description, () => ""))
@@ -11,8 +11,11 @@ const flagRow = (flag: HelpDoc.FlagDoc): Lines => {
   return [[...flag.aliases, long].map(code).join(", "), described(flag)]
 }
 
+const definitions = (rows: ReadonlyArray<Lines>): Lines =>
+  rows.length === 0 ? [] : [...rows.map((row) => `- ${row.join(": ")}`), ""]
+
 /** A flag is explained once if this many commands describe it alike. */
-const commonFrom = 8
+const commonFrom = 5
 
 const commonFlags = (docs: ReadonlyArray<HelpDoc.HelpDoc>): ReadonlyArray<Lines> => {
   const alike = Map.groupBy(docs.flatMap(({ flags }) => flags.map(flagRow)), (row) => row.join())
@@ -37,16 +40,15 @@ const commandLines = (doc: HelpDoc.HelpDoc, common: ReadonlyArray<Lines>): Lines
     "",
     sentence(doc.description),
     "",
-    ...(commands.length > 0 ? [] : [`Usage: ${code(doc.usage)}`, ""]),
-    ...table(["argument or flag", "effect"], [
+    ...(commands.length > 0 || doc.usage === `${name} [flags]` ? [] : [`Usage: ${code(doc.usage)}`, ""]),
+    ...definitions([
       ...(doc.args ?? []).map((argument) => [code(`<${argument.name}>`), described(argument)]),
       ...[...doc.flags.filter((flag) => !isCommon(flag)), ...(isRoot ? doc.globalFlags ?? [] : [])].map(flagRow)
     ]),
     ...(shared.length === 0 ? [] : [`[Common flags](#common-flags): ${shared.join(", ")}.`, ""]),
     ...(examples.length === 0 ? [] : ["```console", ...examples, "```", ""]),
-    ...table(
-      ["subcommand", "purpose"],
-      commands.map((one) => [code(one.name), prose(one.shortDescription ?? one.description)])
+    ...definitions(
+      commands.length < 2 ? [] : commands.map((one) => [code(one.name), prose(one.shortDescription ?? one.description)])
     )
   ]
 }
@@ -57,7 +59,7 @@ export const commandsPage = (docs: ReadonlyArray<HelpDoc.HelpDoc>): Lines => {
   return [
     "## Common flags",
     "",
-    ...table(["flag", "effect"], common),
+    ...definitions(common),
     ...docs.flatMap((doc) => commandLines(doc, common))
   ]
 }

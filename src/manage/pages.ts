@@ -24,7 +24,7 @@ export const pageQuery = {
 
 /** The descriptions of all lists end with this text. */
 export const paging =
-  "prefix and search find entries by their names. limit is 1,000 by default and at most 10,000. next in the response is the value of after for the next page."
+  "prefix and search find entries by their names. order is asc or desc. limit is 1,000 by default and at most 10,000. next in the response is the value of after for the next page."
 
 /** The fields of every page beside its entries. */
 export const pageFields = {

@@ -69,7 +69,7 @@ export const connection = section({
       automatic: above 1 MiB, messages of any QoS wait in the queue.`,
     mailboxBytes: setting("mailbox_size", "Receive buffer", size("1KiB", "16MiB"), "64KiB")`
       Bytes received from a client and not yet handled, {range}. At this limit, the broker stops reading from the
-      client, which then has to wait. One read may bring 512 KiB at once.`,
+      client, which then has to wait. Up to 256 KiB more may arrive within one turn, and one read may bring 512 KiB.`,
     serverReference: setting("server_reference", "Other server", mqttText, "")`
       Another server for MQTT 5 clients: "host:port". They get it when this node shuts down (Server Reference of
       DISCONNECT) or is overloaded (of CONNACK, see overload.redirect). "" = none.`,

@@ -13,5 +13,5 @@ it("docs/reference/commands.md has every command of emqttd ctl", async () => {
     return subcommands.length === 0 && name !== undefined ? [name] : []
   })
   assert.isAbove(commands.length, 20)
-  assert.deepStrictEqual(commands.filter((name) => !page.includes(`\`${name}`)), [])
+  assert.deepStrictEqual(commands.filter((name) => !page.includes(`# ${name}\n`)), [])
 })
