@@ -327,7 +327,7 @@ export interface BrokerSettings {
       readonly receive_maximum?: number | undefined
       /** Bytes that may wait in the socket of a slow client, "0B" to "1GiB". Above it QoS 0 messages for this client are dropped and counted, and QoS 1 and 2 messages stay in its queue. Slow clients can use this amount of memory each. "0B" = automatic: above 1 MiB, messages of any QoS wait in the queue. */
       readonly write_high_watermark?: string | number | undefined
-      /** Bytes received from a client and not yet handled, "1KiB" to "16MiB". At this limit, the broker stops reading from the client, which then has to wait. One read may bring 512 KiB at once. */
+      /** Bytes received from a client and not yet handled, "1KiB" to "16MiB". At this limit, the broker stops reading from the client, which then has to wait. Up to 256 KiB more may arrive within one turn, and one read may bring 512 KiB. */
       readonly mailbox_size?: string | number | undefined
       /** Another server for MQTT 5 clients: "host:port". They get it when this node shuts down (Server Reference of DISCONNECT) or is overloaded (of CONNACK, see overload.redirect). "" = none. */
       readonly server_reference?: string | undefined
@@ -1287,7 +1287,7 @@ export interface BrokerSettings {
     readonly receive_maximum?: number | undefined
     /** Bytes that may wait in the socket of a slow client, "0B" to "1GiB". Above it QoS 0 messages for this client are dropped and counted, and QoS 1 and 2 messages stay in its queue. Slow clients can use this amount of memory each. "0B" = automatic: above 1 MiB, messages of any QoS wait in the queue. */
     readonly write_high_watermark?: string | number | undefined
-    /** Bytes received from a client and not yet handled, "1KiB" to "16MiB". At this limit, the broker stops reading from the client, which then has to wait. One read may bring 512 KiB at once. */
+    /** Bytes received from a client and not yet handled, "1KiB" to "16MiB". At this limit, the broker stops reading from the client, which then has to wait. Up to 256 KiB more may arrive within one turn, and one read may bring 512 KiB. */
     readonly mailbox_size?: string | number | undefined
     /** Another server for MQTT 5 clients: "host:port". They get it when this node shuts down (Server Reference of DISCONNECT) or is overloaded (of CONNACK, see overload.redirect). "" = none. */
     readonly server_reference?: string | undefined
