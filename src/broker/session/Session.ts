@@ -264,8 +264,13 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     inbox.addMessage(message, route, record)
     if (waiting > 0) return
     // Nobody waits for the queue of an absent client, so it is updated while the store writes.
-    if (record && this.client === null && this.isOfClient) this.wakeLater()
+    if (record && this.client === null && this.isOfClient && !this.selectsMessages) this.wakeLater()
     else this.wake()
+  }
+
+  /** A denial or `queue.latest_only` deletes records. That has to be in the commit of the message, in case of a crash. */
+  private get selectsMessages(): boolean {
+    return (this.lazyOutgoing?.acl ?? null) !== null || this.services.settings.queue.latestOnly.length > 0
   }
 
   isInboxFull(message: Message): boolean {
