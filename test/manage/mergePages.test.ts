@@ -63,7 +63,9 @@ describe("pages of several nodes", () => {
         assert.strictEqual(page.rows.length, limit)
         after = page.next
       }
-      const sorted = [...all].sort((one, other) => one.key - other.key || (one.name < other.name ? -1 : 1))
+      const sorted = [...all].sort((one, other) =>
+        one.key - other.key || Number(one.name.slice(3)) - Number(other.name.slice(3))
+      )
       const expected = (order === "asc" ? sorted : sorted.reverse()).map(({ name }) => name)
       assert.deepStrictEqual(found, expected, `seed ${seed}, round ${round}`)
     }

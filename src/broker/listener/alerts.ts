@@ -57,7 +57,7 @@ export const certificateExpired: AlertKind = {
   severity: "error",
   title: "A certificate or revocation list has expired",
   advice: replaceIt,
-  manual: `${aboutChecks}#expiry`,
+  manual: "docs/reference/certificates.md#expiry",
   ends: "check",
   concern: "certificate"
 }
@@ -67,7 +67,7 @@ export const certificateExpiring: AlertKind = {
   severity: "warning",
   title: "A certificate or revocation list expires within two weeks",
   advice: replaceIt,
-  manual: `${aboutChecks}#expiry`,
+  manual: "docs/reference/certificates.md#expiry",
   ends: "check",
   concern: "certificate"
 }
@@ -78,7 +78,7 @@ export const certificateDue: AlertKind = {
   severity: "info",
   title: "A certificate or revocation list expires within a month",
   advice: "Make sure that it is renewed in time. After you replace the file, run: emqttd ctl reload",
-  manual: `${aboutChecks}#expiry`,
+  manual: "docs/reference/certificates.md#expiry",
   ends: "check",
   concern: "certificate"
 }

@@ -111,10 +111,11 @@ describe("Outlet", () => {
     assert.strictEqual(socket.writes.join(""), burst + "end")
   })
 
-  it("a large packet is written at once, so that its copy counts before the next one is made", () => {
+  it("a large packet is written at the end of the turn, so that its copy counts before the next one is made", () => {
     const { outlet, socket } = setUp()
     const packet = publishOf(70_000)
     outlet.append(packet, 0, packet.length)
+    outlet.flushIfLarge()
     assert.strictEqual(socket.writes.join(""), packet.toString("latin1"))
   })
 
