@@ -83,6 +83,7 @@ export const metricsPage = (): Lines => {
         "features/certificates/metrics.ts",
         "features/backups/metrics.ts",
         "features/receipts/layer.ts",
+        "features/deadLetters/layer.ts",
         "manage/web/metrics/metricsPart.ts"
       )
     ),

@@ -50,7 +50,7 @@ describe("the HTTP API of a cluster", () => {
       }
     }
     const all = await listed("")
-    assert.deepStrictEqual(all.map(({ client_id }) => client_id), [...ids].sort())
+    assert.deepStrictEqual(all.map(({ client_id }) => client_id), ids.map((_, number) => `c${number}`))
     assert.strictEqual(all.find(({ client_id }) => client_id === ids[0])?.node, "a")
     const latest = await listed("order=desc&sort=connected_at")
     assert.deepStrictEqual(latest.map(({ client_id }) => client_id).sort(), [...ids].sort())

@@ -319,7 +319,7 @@ describe("messages between nodes", () => {
       retain: false
     })
     assert.deepStrictEqual(await takeUntil(again, "end"), ["end"])
-    assert.strictEqual(back.broker.sessions.get("other")?.pending, count + 1)
+    await until("the absent client has all", () => back.broker.sessions.get("other")?.pending === count + 1)
   })
 
   for (const victim of ["b", "a"] as const) {

@@ -4,7 +4,7 @@ import { Effect } from "effect"
 import { FrameKind } from "../../src/cluster/Bus.ts"
 import { awaitBatch } from "../../src/store/whenCommitted.ts"
 import { passTime, topicsOf } from "../broker/publish/rewriteBroker.ts"
-import { BrokerCluster, type ClusteredBroker, until } from "./BrokerCluster.ts"
+import { BrokerCluster, type ClusteredBroker, until, withoutReplicas } from "./BrokerCluster.ts"
 
 let cluster: BrokerCluster
 beforeEach(() => void (cluster = new BrokerCluster()))
@@ -76,6 +76,7 @@ describe("delayed messages", () => {
   })
 
   it("are not kept twice if the successor leaves while the sender is down", async () => {
+    cluster = new BrokerCluster(withoutReplicas)
     const [a, b, c] = await cluster.start("a", "b", "c")
     await (await a.connect(5)).publish("$delayed/600/t", "once", { qos: 2 })
     const links = b.broker.clusteredNode?.links
@@ -86,7 +87,7 @@ describe("delayed messages", () => {
     await until("the successor has the message", () => waiting(b) === 1)
     leaving.interruptUnsafe()
     await cluster.kill("a")
-    await Effect.runPromise(leave(b))
+    assert.isEmpty(await Effect.runPromise(leave(b)))
     for (const { name } of [b, c]) await cluster.kill(name)
     const [sender, keeper] = await cluster.start("a", "c")
     await until("the sender has its response", () => waiting(sender) === 0)

@@ -86,10 +86,9 @@ export const openPage = async (browser, base: string, link = `${base}/`, { provi
       await chooser.locator("..").locator("option:checked:not([value=''])").waitFor({ state: "attached" })
     },
     download: async (name: string): Promise<string> => {
-      const [download] = await Promise.all([
-        page.waitForEvent("download"),
-        page.getByRole("button", { name }).first().click()
-      ])
+      const button = page.getByRole("button", { name }).first()
+      await button.waitFor()
+      const [download] = await Promise.all([page.waitForEvent("download"), button.click()])
       return fs.readFileSync(await download.path(), "utf8")
     },
     details: region("Details"),

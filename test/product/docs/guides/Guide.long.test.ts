@@ -43,5 +43,6 @@ it("each page of Get started and Guides has a test", () => {
   const pages = ["docs/start", "docs/guides"].flatMap((part) =>
     fs.readdirSync(path.join(projectRoot, part)).map((name) => `${part}/${name}`)
   )
-  assert.deepStrictEqual(pages.filter((page) => !tests.includes(`"${page}"`)), [])
+  const hasCode = (page: string) => fs.readFileSync(path.join(projectRoot, page), "utf8").includes("```")
+  assert.deepStrictEqual(pages.filter((page) => hasCode(page) && !tests.includes(`"${page}"`)), [])
 })

@@ -97,13 +97,28 @@ it("an operator removes and replaces nodes, rotates the secret and starts worker
     emqttd sub -i meter -c -q 1 -t orders -E
     emqttd pub -q 1 -t orders -m moved`)
 
-  await guide.run("Replace a dead node")
+  await guide.run("Remove it")
   await guide.shell("stop_broker; rm -r data; on_machine 1")
   assert.strictEqual(await guide.shell("emqttd sub -i meter -c -q 1 -t orders -C 1 -W 60"), "moved\n")
 
   await guide.shell("on_machine 3; stop_broker KILL; rm -r data; on_machine 1; eventually has 3 dead")
-  await guide.run("Join a node that already has data")
+  await guide.run("Adopt the disk of a dead node")
   assert.notMatch(await guide.shell("emqttd ctl cluster status"), /emqttd@10\.0\.0\.3 +dead/)
+
+  await guide.shell(`on_machine 2; start; eventually has 1 'alive .* up'
+    emqttd sub -i valve -c -q 1 -t commands -E
+    emqttd pub -q 1 -t commands -m salvaged
+    stop_broker KILL
+    for folder in /mnt /var/lib; do mount -t tmpfs none $folder; done
+    mkdir /mnt/old-disk /var/lib/emqttd; cp -a data /mnt/old-disk/emqttd
+    on_machine 1; eventually has 2 dead`)
+  await guide.run("If an adopted store reappears")
+  assert.strictEqual(await guide.shell("emqttd sub -i valve -c -q 1 -t commands -C 1 -W 60"), "salvaged\n")
+
+  await guide.shell(`on_machine 2; start; prints store_adopted 'emqttd ctl alerts list'
+    cp -a data/adopted-* /var/lib/emqttd/adopted-2030-01-01T00-00-00.000Z`)
+  await guide.run("Join a node that already has data")
+  await guide.shell("grep -q valve adopted.ndjson; emqttd ctl cluster leave; stop_broker; rm -r data")
 
   await guide.shell(`on_machine 3; emqttd init --user bob --no-tls; start
     prints 'foreign node' 'emqttd ctl cluster status'; stop_broker`)

@@ -11,10 +11,10 @@ import { makeCa, makeCertificate } from "../../../../src/broker/listener/certifi
 import { onlyIf } from "../../../support/applicable.ts"
 import { pebbleMissing, preparePebble } from "../../../support/Pebble.ts"
 import { missingPostgres, PostgresServer } from "../../../support/PostgresServer.ts"
+import { Relay } from "../../../support/Relay.ts"
 import { programAt } from "../../../support/serverProcess.ts"
 import { missingSlapd, SlapdServer, suffix } from "../../../support/SlapdServer.ts"
 import { canRunGuides, Guide } from "./Guide.ts"
-import { relay } from "./relay.ts"
 
 const needs = (isThere: boolean) => ({ skip: !isThere, ...canRunGuides })
 const has = (...programs: ReadonlyArray<string>) => programs.every((name) => programAt(name) !== undefined)
@@ -179,7 +179,9 @@ it(
     const postgres = PostgresServer.start()
     onTestFinished(() => postgres.stop())
     postgres.query("CREATE DATABASE mqtt")
-    await guide.forward(5432, portOf(await relay(0, path.join(postgres.directory, ".s.PGSQL.5432"))))
+    const relay = await Relay.start(path.join(postgres.directory, ".s.PGSQL.5432"))
+    onTestFinished(() => relay.close())
+    await guide.forward(5432, relay.port)
     await guide.shell("export PGHOST=localhost PGUSER=emqttd")
     await guide.run("Authenticate against LDAP")
     await refusesWrongPassword()
