@@ -14,7 +14,7 @@ import { timeLimitsOf } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import type { Resource, ResourceLists } from "../Resource.ts"
 import { leftOutHeader, missingHeader } from "../server/jointResponse.ts"
-import { askWorkers, inTime, type MissingWorker, type Worker, WorkersMissing } from "./askWorkers.ts"
+import { askWorkers, inTime, type MissingWorker, nameOfWorker, type Worker, WorkersMissing } from "./askWorkers.ts"
 import { exitFor, RemoteFailed } from "./RemoteFailed.ts"
 import { checked, overHttp, type RemoteNode } from "./remoteNode.ts"
 import { withProgress } from "./withProgress.ts"
@@ -78,6 +78,11 @@ export class NodeClient {
 
   get hasWorkers(): boolean {
     return this.workers.length > 1
+  }
+
+  /** False for the name of a member of the cluster, which a list of the whole cluster has. */
+  isNameOfWorker(node: string | undefined): boolean {
+    return this.workers.some((worker) => nameOfWorker(worker) === node)
   }
 
   /** Returns one response for the whole node. The endpoint decides which workers are asked. */

@@ -109,13 +109,16 @@ const askFirst = Effect.fnUntraced(function* (workers: ReadonlyArray<Worker>, re
   return yield* new WorkersMissing({ missing })
 })
 
+/** It stands for the node in a response that ctl has combined. */
+export const nameOfWorker = ({ worker }: Worker): string => `worker ${worker}`
+
 const askTogether = Effect.fnUntraced(function* (
   workers: ReadonlyArray<Worker>,
   request: WorkerRequest,
   combining: Exclude<Combining<unknown>, { readonly _tag: "Alone" }>
 ) {
   const headers = combining._tag === "Pages" ? { ...request.headers, accept: linesType } : request.headers
-  const byName = new Map(workers.map((one) => [`worker ${one.worker}`, one]))
+  const byName = new Map(workers.map((one) => [nameOfWorker(one), one]))
   const responses = new Map<string, JointNodeResponse>()
   const unreached = new Map<string, ReadonlyArray<Unreached>>()
   const ask = async (node: string) => {

@@ -98,14 +98,16 @@ export const tenantRows = (thing: object): ReadonlyArray<ReadonlyArray<string>> 
   return tenant === undefined ? [] : [["tenant", plain(tenant)]]
 }
 
-/** Prints one page of a long list. Rows name their node in a cluster, but not their worker. */
+/** Prints one page of a long list. Rows name their member in a list of the cluster, but no worker otherwise. */
 export const printPage = Effect.fnUntraced(
   function* <Row extends object>(page: Page & { readonly rows: ReadonlyArray<Row> }, table: Table<Row>) {
     const { cells, field, headings, noun = field } = withTenants(table, page.rows)
-    const { hasWorkers, missingWorkers } = yield* nodeClient
+    const client = yield* nodeClient
     const { next = null, total } = page
-    const rows = hasWorkers ? page.rows.map((row) => ({ ...row, node: undefined })) : page.rows
-    const missing = !hasWorkers ? page.missing : missingWorkers.length > 0 ? missingWorkers : undefined
+    const isOfWorker = (row: object) => client.isNameOfWorker(nodeOf(row))
+    const rows = page.rows.map((row) => isOfWorker(row) ? { ...row, node: undefined } : row)
+    const absent = [...page.missing?.filter((one) => !isOfWorker(one)) ?? [], ...client.missingWorkers]
+    const missing = client.hasWorkers ? absent.length > 0 ? absent : undefined : page.missing
     const hasNodes = rows.some((row) => nodeOf(row) !== undefined)
     yield* print({ total, next, [field]: rows, missing }, () => [
       ...aligned([
