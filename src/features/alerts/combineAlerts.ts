@@ -24,9 +24,9 @@ const byUrgency = (one: AlertRow, other: AlertRow): number =>
   severities.indexOf(other.severity) - severities.indexOf(one.severity) ||
   ascending(one.kind, other.kind) || other.count - one.count || ascending(one.id, other.id)
 
-/** An acknowledgement names the id and the count of one node, so alerts about losses stay apart. */
+/** Alerts about losses stay apart. Each has the count of its node, and an acknowledgement names that count. */
 const groupOf = ({ id, kind, needs_acknowledgement, subject }: AlertRow): string =>
-  needs_acknowledgement ? id : `${kind} ${subject}`
+  needs_acknowledgement || kind === "message_missed" ? id : `${kind} ${subject}`
 
 const joined = (one: ShownAlert, other: ShownAlert): ShownAlert => {
   const [first, later] = other.started_at < one.started_at ? [other, one] : [one, other]

@@ -9,7 +9,7 @@ import { ctlPrincipal } from "../../../src/manage/Principal.ts"
 import { allNodes } from "../../../src/manage/server/allNodes.ts"
 import { isLoss } from "../../../src/metrics/Alerts.ts"
 import { defect } from "../../../src/metrics/generalAlerts.ts"
-import { queueFull } from "../../../src/broker/session/alerts.ts"
+import { messageMissed, queueFull } from "../../../src/broker/session/alerts.ts"
 import { alertRecordKind } from "../../../src/store/StoredState.ts"
 import { runInProcess } from "../../cli/runInProcess.ts"
 import { BrokerCluster, until } from "../../cluster/BrokerCluster.ts"
@@ -157,6 +157,7 @@ it("one node responds for the cluster, and a node that leaves hands its alerts o
   }
   for (const alerts of [ofA, ofB]) {
     alerts.report(queueFull, "meter", "full", 3)
+    alerts.report(messageMissed, "oven", "denied", alerts === ofA ? 13 : 87)
     alerts.report(defect, "router", "x")
     for (const subject of ["1", "2", "3"]) alerts.resolve(defect, alerts.report(defect, subject, "x").subject)
   }
@@ -168,6 +169,8 @@ it("one node responds for the cluster, and a node that leaves hands its alerts o
     ["valve", undefined],
     ["router", 1]
   ])
+  const missed = (await call("GET", "")).alerts.filter(({ kind }) => kind === "message_missed")
+  expect(missed.map(({ count }) => count)).toEqual([87, 13])
   const first = await call("GET", "/history?kind=defect&limit=4")
   const second = await call("GET", `/history?kind=defect&limit=4&after=${first.next}`)
   expect([first.total, first.alerts.length, second.next]).toEqual([6, 4, null])

@@ -72,13 +72,19 @@ describe.each(["up", "down"] as const)("a message on its way %s", (direction) =>
     const { bridge, link, near, receiver, send, status, untilPassed, untilReconnected } = await start(direction)
     const alerts = async () => JSON.stringify(await get(near, "alerts"))
     await send("picture", randomBytes(2_000_000))
-    for (let round = 0; round < 6; round++) {
+    const breakOnce = async () => {
       await untilPassed(250_000)
       link.disconnect()
       await untilReconnected()
     }
+    for (let round = 0; round < 6; round++) await breakOnce()
     expect(status()?.reason).toMatch(/^no progress: 6 connections in a row ended before a/)
-    expect(await alerts()).toContain("bridge_stalled")
+    // The connections go on breaking, because the message could otherwise be across before the response comes.
+    let isAsking = true
+    const response = alerts().finally(() => isAsking = false)
+    do await breakOnce()
+    while (isAsking)
+    expect(await response).toContain("bridge_stalled")
     await receiver.receive("publish", { topic: `${direction}/picture` })
     await eventually("the bridge makes progress", () => status()?.reason === "")
     expect(bridge()?.dropped).toEqual({})
