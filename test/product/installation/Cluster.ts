@@ -97,6 +97,13 @@ export class Cluster {
     }
   }
 
+  replicated(): Promise<void> {
+    return this.diary.until("each store has a current replica", async () => {
+      const { members } = await this.json<ClusterStatus>(["cluster", "status"])
+      return members.filter(({ replica }) => replica?.state !== "current").map((one) => JSON.stringify(one))
+    })
+  }
+
   // --- the end -----------------------------------------------------------------------------------------------------
 
   get crashes(): ReadonlyArray<string> {

@@ -45,10 +45,14 @@ export class Credentials {
     this.giveCas(server["authority"]!)
   }
 
+  passwordOf(tenant: string, id: string): Password {
+    return { username: tenant === "" ? id : `${tenant}/${id}`, password: `password of ${id} at ${tenant || "home"}` }
+  }
+
   async password(tenant: string, id: string): Promise<Password> {
-    const password = `password of ${id} at ${tenant || "home"}`
-    await this.cluster.ctl(["users", "add", id, ...tenantFlag(tenant), "--enable"], { input: `${password}\n` })
-    return { username: tenant === "" ? id : `${tenant}/${id}`, password }
+    const login = this.passwordOf(tenant, id)
+    await this.cluster.ctl(["users", "add", id, ...tenantFlag(tenant), "--enable"], { input: `${login.password}\n` })
+    return login
   }
 
   async certificate(tenant: string, id: string): Promise<Certificate> {

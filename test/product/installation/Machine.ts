@@ -10,12 +10,13 @@ import { freePort } from "../../support/freePort.ts"
 import { childrenOf } from "../../support/serverProcess.ts"
 import { SmallDisk } from "../../support/SmallDisk.ts"
 
-const diskBytes = 400 * 1024 * 1024
+/** A node holds a replica only if 512 MiB for each of its workers stay free. */
+const diskBytesOfWorker = 800 * 1024 * 1024
 
 export class Machine {
   readonly name: string
   readonly node: Service
-  readonly disk = new SmallDisk(diskBytes)
+  readonly disk: SmallDisk
   readonly tlsPort: number
   /** The names of the node or its workers in the cluster. */
   readonly members: ReadonlyArray<string>
@@ -25,6 +26,7 @@ export class Machine {
 
   private constructor(name: string, workers: number, port: number, scratch: string) {
     this.name = name
+    this.disk = new SmallDisk(workers * diskBytesOfWorker)
     this.node = new Service(this.disk.directory, name, port + 1)
     this.tlsPort = port
     this.members = Array.from({ length: workers }, (_, at) => workers === 1 ? `${name}@test` : `${name}-${at + 1}@test`)
@@ -81,14 +83,23 @@ export class Machine {
     for (const { recorder } of machines) recorder.cutPower(someSectors(random))
   }
 
+  async loseDisk(): Promise<void> {
+    await this.kill()
+    for (const name of fs.readdirSync(this.node.data)) fs.rmSync(path.join(this.node.data, name), { recursive: true })
+  }
+
   async remove(): Promise<void> {
+    await this.kill()
+    this.disk.remove()
+  }
+
+  private async kill(): Promise<void> {
     const broker = this.node.processes.at(-1)
     if (broker !== undefined && this.node.isWanted) {
       this.node.isWanted = false
       killAll([broker.pid, ...tryOr(() => childrenOf(broker.pid), [])])
     }
     await this.node.stop("SIGKILL")
-    this.disk.remove()
   }
 }
 

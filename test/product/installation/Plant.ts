@@ -1,6 +1,7 @@
 // The devices of the operator and of each tenant, and their traffic. All tenants have the same client IDs and topics.
 // Each device sends eight messages a second to the devices of its tenant, and fewer if acknowledgements are late.
 import { randomBytes } from "node:crypto"
+import { Relay } from "../../support/Relay.ts"
 import { type Client, type ClientOptions, MqttJs, Paho } from "./clients.ts"
 import type { Cluster } from "./Cluster.ts"
 import type { Message, Receiver } from "./count.ts"
@@ -22,7 +23,11 @@ export interface DeviceKind {
   readonly onlyListens?: boolean
   /** It drops its connection every few seconds, so its session moves from node to node. */
   readonly roams?: boolean
+  readonly hasSlowLink?: boolean
 }
+
+/** 256 kbit/s, and a round trip of 600 ms. */
+const slowLink = { bytesPerSecond: 32_000, delayMillis: 300 }
 
 const tickMillis = 125
 
@@ -32,6 +37,7 @@ export class Plant {
   /** All that get messages, also outside the broker. */
   readonly receivers: Array<Receiver> = []
   private readonly roaming: Array<MqttJs> = []
+  private readonly relays: Array<Relay> = []
   private largeUntil = 0
   private readonly ticks = setInterval(() => this.tick(), tickMillis)
   private readonly cluster: Cluster
@@ -49,11 +55,14 @@ export class Plant {
   /** The tenant "" is the operator. */
   async add(tenant: string, kinds: ReadonlyArray<DeviceKind>): Promise<void> {
     const added: Array<Device> = []
-    for (const { id, library, login, onlyListens = false, readsAll = false, roams = false } of kinds) {
+    for (const { hasSlowLink, id, library, login, onlyListens = false, readsAll = false, roams = false } of kinds) {
+      const { port } = login === "password" ? this.cluster.plain : this.cluster.tls
+      const relay = hasSlowLink ? await Relay.start(port, slowLink) : undefined
+      if (relay !== undefined) this.relays.push(relay)
       const name = tenant === "" ? id : `${id} (tenant ${tenant})`
       const options: ClientOptions = {
         id,
-        port: (login === "password" ? this.cluster.plain : this.cluster.tls).port,
+        port: relay?.port ?? port,
         login: await this.credentials[login](tenant, id),
         note: (event) => this.diary.note(`${name} ${event}`)
       }
@@ -71,6 +80,10 @@ export class Plant {
     await this.admit(added)
   }
 
+  device(name: string): Device {
+    return this.devices.find((device) => device.name === name)!
+  }
+
   /** From now on, these receivers must get each message. */
   async admit(receivers: ReadonlyArray<Receiver>): Promise<void> {
     this.receivers.push(...receivers)
@@ -79,13 +92,14 @@ export class Plant {
   }
 
   /** Returns the record of a message that is about to be sent. Most payloads are short, and all have UTF-8. */
-  record(origin: Pick<Message, "publisher" | "qos" | "tenant">): Message {
+  record(origin: Pick<Message, "publisher" | "qos" | "tenant">, topic?: string): Message {
     const targets = this.devices.filter(({ publishes, tenant }) => publishes && tenant === origin.tenant)
     const isLarge = this.messages.length < this.largeUntil || this.random(1_000) === 0
     const filling = randomBytes(isLarge ? 30_000 : this.random(100)).toString("base64")
     const time = new Date().toISOString().slice(11)
     const payload = `${origin.tenant}/${origin.publisher}:${this.messages.length}:${time}:21°C:${filling}`
-    const message: Message = { ...origin, topic: targets[this.random(targets.length)]!.id, payload, state: "open" }
+    topic ??= targets[this.random(targets.length)]!.id
+    const message: Message = { ...origin, topic, payload, state: "open" }
     this.messages.push(message)
     return message
   }
@@ -120,7 +134,7 @@ export class Plant {
 
   /** Switches a device of MQTT.js off. Returns the function that switches it on again. */
   async switchOff(name: string): Promise<() => void> {
-    const client = this.devices.find((device) => device.name === name)?.client
+    const { client } = this.device(name)
     if (!(client instanceof MqttJs)) throw new Error(`${name} cannot be switched off`)
     await this.diary.until(`${name} is connected`, () => (client.sleep(), client.isAsleep ? [] : [name]))
     return () => client.wake()
@@ -139,6 +153,7 @@ export class Plant {
   async close(): Promise<void> {
     clearInterval(this.ticks)
     await Promise.all(this.devices.map(({ client }) => client.close()))
+    for (const relay of this.relays) relay.close()
   }
 
   private isSwitchedOff(receiver: Receiver): boolean {

@@ -93,13 +93,13 @@ const copiesAt = ({ payloads }: Receiver): ReadonlyMap<string, number> => {
 }
 
 /**
- * The copies that `witness`, which has the same subscription, has got and `loser` has not. An alert counts them all,
+ * The copies that `witness`, which subscribes to all topics, has got and `loser` has not. An alert counts them all,
  * although only those in `lost` were promised.
  */
 export const droppedCopies = (loser: Receiver, witness: Receiver, messages: ReadonlyArray<Message>) => {
   const [got, all] = [copiesAt(loser), copiesAt(witness)]
   const dropped = { lost: missingAt(loser, messages).length, unacknowledged: 0, duplicates: 0 }
-  for (const { payload, state } of messages.slice(loser.owedFrom)) {
+  for (const { payload, state } of messages.slice(loser.owedFrom).filter(loser.wants)) {
     const copies = all.get(payload) ?? 0
     if (copies > 0 && !got.has(payload) && state !== "acknowledged") dropped.unacknowledged++
     dropped.duplicates += Math.max(0, copies - (got.get(payload) ?? 1))

@@ -7,6 +7,8 @@ export const ofOperator: ReadonlyArray<DeviceKind> = [
   { id: "forklift", library: "MQTT.js 5", login: "password", roams: true },
   { id: "lab", library: "Paho Python 5", login: "certificate" },
   { id: "crane", library: "Paho Go 3", login: "password" },
+  { id: "tractor", library: "MQTT.js 5", login: "password", hasSlowLink: true },
+  { id: "ingest", library: "MQTT.js 5", login: "password", onlyListens: true },
   { id: "backend", library: "MQTT.js 5", login: "password", readsAll: true, onlyListens: true },
   { id: "archive", library: "MQTT.js 5", login: "password", readsAll: true, onlyListens: true }
 ]

@@ -23,6 +23,17 @@ export const cutPower = async (site: Installation, machines: ReadonlyArray<Machi
   await recovered(site)
 }
 
+/** The machine is installed anew, with its name and an empty disk. */
+export const loseDisk = async (site: Installation, machine: Machine): Promise<void> => {
+  const { cluster, diary } = site
+  await cluster.replicated()
+  diary.step(`${machine.name} loses its disk`)
+  await machine.loseDisk()
+  await cluster.untilAlert("the dead node", ({ kind }) => kind === "member_down")
+  diary.step(`${machine.name} returns with an empty disk`)
+  await recovered(site)
+}
+
 export const fillDisk = async (site: Installation, { disk, members, name }: Machine, pauseMillis: number) => {
   const { cluster, diary, mailbox } = site
   diary.step(`another program fills the disk of ${name}`)

@@ -14,8 +14,9 @@ import { missingHaProxy } from "../../support/HaProxy.ts"
 import { missingKafka } from "../../support/Kafka.ts"
 import { canMount } from "../../support/SmallDisk.ts"
 import { missingSmtp } from "../../support/SmtpServer.ts"
-import { cutPower, emptyBattery, fillDisk, unplugDevice } from "./faults.ts"
+import { cutPower, emptyBattery, fillDisk, loseDisk, unplugDevice } from "./faults.ts"
 import { type Installation, makeInstallation } from "./Installation.ts"
+import { denyByMistake, startCleanByMistake } from "./mistakes.ts"
 import { restoreCluster } from "./restore.ts"
 import { beginOn, switchOn, upgrade } from "./setUp.ts"
 import { countMessages, untilNoAlert } from "./verdict.ts"
@@ -50,12 +51,14 @@ const play = async (site: Installation): Promise<void> => {
   const wakeArchive = await site.plant.switchOff("archive")
   // Its queue becomes so large that it has to give way on a full disk.
   site.plant.sendPictures()
+  await startCleanByMistake(site, (machine) => loseDisk(site, machine))
   const events = Array.from({ length: rounds }, (_, round) => eventsOfRound(site, round)).flat()
   const began = performance.now()
   for (const [index, event] of events.entries()) {
     await event()
     await delay(Math.max(0, began + (index + 1) / events.length * minutes * 60_000 - performance.now()))
   }
+  await denyByMistake(site, "oven", pauseMillis)
   wakeArchive()
   site.plant.endRoaming()
   await Promise.all([countMessages(site), site.backups.verify(), site.commands.verify()])

@@ -4,7 +4,7 @@ import type { AlertRow } from "../../../src/metrics/AlertRow.ts"
 import { count, droppedCopies, type Findings, missingAt, toldFor } from "./count.ts"
 import type { Installation } from "./Installation.ts"
 
-const isLoss = ({ needs_acknowledgement }: AlertRow) => needs_acknowledgement
+const isLoss = ({ kind, needs_acknowledgement }: AlertRow) => needs_acknowledgement || kind === "message_missed"
 const textOf = ({ kind, message, node, subject }: AlertRow) => `${kind} of ${subject} on ${node}: ${message}`
 
 const summaryOf = (findings: Findings): ReadonlyArray<string> =>
@@ -47,12 +47,14 @@ export const countMessages = async ({ cluster, diary, mailbox, plant }: Installa
     const cheated = { ...receiver, payloads: receiver.payloads.filter((payload) => payload !== withheld) }
     assert.deepStrictEqual(findings([cheated]).lost, [`${receiver.name}: ${withheld}`], "a withheld message counts")
   }
-  for (const { count, id } of losses) await cluster.ctl(["alerts", "acknowledge", `${id}:${count}`])
+  for (const { count, id } of losses.filter((loss) => loss.needs_acknowledgement)) {
+    await cluster.ctl(["alerts", "acknowledge", `${id}:${count}`])
+  }
 }
 
-/** Some alerts end five minutes after their last event. */
+/** Some alerts end five minutes after their last event, and `message_missed` after a day. */
 export const untilNoAlert = ({ cluster, diary }: Installation): Promise<void> => {
   diary.step("the alerts end")
-  const active = async () => (await cluster.alerts()).map(textOf)
+  const active = async () => (await cluster.alerts()).filter(({ kind }) => kind !== "message_missed").map(textOf)
   return diary.until("no alert is left", active, { minutes: 7, pauseMillis: 5_000 })
 }
