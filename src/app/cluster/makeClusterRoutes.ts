@@ -227,7 +227,7 @@ const missedText = "Another node has acknowledged messages before it knew the su
 
 /** Call this when the store is restored. */
 export const watchLateSubscribers = Effect.fnUntraced(function* (
-  { cluster, routes }: PreparedNode,
+  { cluster, membership, routes }: PreparedNode,
   { counters, journal, log }: Pick<SessionServices, "counters" | "journal" | "log">,
   { engine }: RecordSource
 ) {
@@ -249,6 +249,7 @@ export const watchLateSubscribers = Effect.fnUntraced(function* (
     }
   })
   cluster.add(late)
+  membership.listen(late)
   return late
 })
 

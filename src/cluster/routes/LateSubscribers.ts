@@ -1,7 +1,7 @@
 // Notices that this node has acknowledged messages before it knew of a member's durable subscriptions. That happens only
 // if no store and no peer within reach knew them, so nothing could be kept. A part of the cluster.
 import type { Journal } from "../../store/Journal.ts"
-import type { BusPart, Peer } from "../Bus.ts"
+import type { BusPart, MemberChange, MembersListener, Peer } from "../Bus.ts"
 import type { RouteExchange } from "./RouteExchange.ts"
 
 /** A store has one record of this kind once its node has acknowledged a message as a member. */
@@ -28,14 +28,16 @@ interface Expected {
   readonly hadMessages: boolean
 }
 
-export class LateSubscribers implements BusPart {
+export class LateSubscribers implements BusPart, MembersListener {
   private readonly options: LateSubscribersOptions
   /** The peers whose first routes are on their way. */
   private readonly awaited = new Map<string, Expected>()
+  private readonly remembered: Set<string>
   private isRecorded: boolean
 
   constructor(options: LateSubscribersOptions) {
     this.options = options
+    this.remembered = new Set(options.remembered)
     this.isRecorded = options.hadMessagesBefore
     options.routes.onCurrent.listen((name) => this.compare(name))
   }
@@ -44,6 +46,11 @@ export class LateSubscribers implements BusPart {
   named(member: string, peer: string): void {
     const { isDurable, hadMessages } = this.expectedOf(member)
     if (!isDurable && hadMessages && !this.awaited.has(member)) this.report(member, peer)
+  }
+
+  /** A node that joins under the name of one that has left is new, as after a reinstall. */
+  memberChanged(name: string, status: MemberChange): void {
+    if (status === "left") this.remembered.delete(name)
   }
 
   linkUp({ name }: Peer): void {
@@ -73,16 +80,16 @@ export class LateSubscribers implements BusPart {
   }
 
   private expectedOf(name: string): Expected {
-    const { hadMessagesBefore, hasMessages, remembered, routes } = this.options
+    const { hadMessagesBefore, hasMessages, routes } = this.options
     return {
       isDurable: routes.hasDurable(name),
       groups: new Set(routes.table.groupsOf(routes.numberOf(name))),
-      hadMessages: hasMessages() || (hadMessagesBefore && !remembered.has(name))
+      hadMessages: hasMessages() || (hadMessagesBefore && !this.remembered.has(name))
     }
   }
 
   private report(member: string, witness: string): void {
-    const { isSenior, onMissed, remembered } = this.options
-    if (remembered.has(member) || isSenior(witness)) onMissed(member)
+    const { isSenior, onMissed } = this.options
+    if (this.remembered.has(member) || isSenior(witness)) onMissed(member)
   }
 }

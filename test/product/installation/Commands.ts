@@ -51,7 +51,11 @@ export class Commands {
         const told = receipt?.receivers.map(({ name, outcome }) => `${name} ${outcome}`).sort().join()
         const seen = receivers.filter(({ wants }) => wants(message))
           .map(({ name }) => `${name} ${got.get(name)?.has(message.payload) ? "acknowledged" : "lost"}`).sort().join()
-        if (receipt?.is_final !== true || told !== seen) {
+        // A node whose power fails between a delivery and its commit cannot report it.
+        const unreported = receipt?.receivers.filter(({ reason }) => reason === "unreported") ?? []
+        const isHonest = unreported.length > 0 &&
+          receipt!.receivers.every((one) => unreported.includes(one) || seen.includes(`${one.name} ${one.outcome}`))
+        if (receipt?.is_final !== true || (told !== seen && !isHonest)) {
           wrong.push(`${id} of ${message.payload.slice(0, 40)} should say ${seen}: ${JSON.stringify(receipt)}`)
           continue
         }
@@ -61,6 +65,7 @@ export class Commands {
       return wrong
     }, { minutes: 2, pauseMillis: 5_000 })
     if (this.sent.size === 0) throw new Error("no command has got a receipt")
+    if ((outcomes["unreported"] ?? 0) > this.sent.size / 100) throw new Error(`unreported: ${outcomes["unreported"]}`)
     diary.step(`${this.sent.size} receipts agree with their receivers: ${JSON.stringify(outcomes)}`)
   }
 
