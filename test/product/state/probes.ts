@@ -45,6 +45,12 @@ export const probes = {
   dead_letters: (node) => ({
     subject: "forgetful",
     write: async (values) => {
+      if (node.settings["cluster.listen"] !== undefined) {
+        // The first node with PostgreSQL expects others. A new setting makes it raise the version of the cluster alone.
+        await node.ctl("config", "set", "dead_letters.retention=8d")
+        const hasRisen = async () => (await node.ctl("cluster", "status")).version.number === 3
+        await eventually("the new cluster keeps dead letters", hasRisen, { pauseMillis: 250 })
+      }
       await sleepOn(await node.connect("forgetful"), "letters")
       await publishAll(node, "letters", values)
       await sleepOn(await node.connect("forgetful", { clean: true }), "letters")
@@ -171,7 +177,13 @@ export const probes = {
     Object.assign(node.settings, { "node.name": "own@test", "cluster.listen": own, "cluster.max_backoff": "200ms" })
     // The peer has its store in SQLite.
     if (node.database !== undefined) node.settings["cluster.ownership"] = "gossip"
-    const startPeer = otherBroker(node, { "node.name": "other@test", "cluster.listen": other, "cluster.peers": own })
+    const startPeer = otherBroker(node, {
+      "node.name": "other@test",
+      "cluster.listen": other,
+      "cluster.peers": own,
+      // A store that a hand-over has failed to empty remembers the receiver, which the test never starts again.
+      "cluster.wait_after_crash": false
+    })
     return {
       write: async (values) => {
         const peer = await startPeer()
