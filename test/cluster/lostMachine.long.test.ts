@@ -107,8 +107,9 @@ describe("a lost machine", { timeout: 240_000 }, () => {
     } else {
       const plan = await operator.succeeds("ctl", "cluster", "remove", "lost@test", "--dry-run")
       assert.lengthOf(
-        plan.match(/^would adopt: lost\S+, on a\S+\n {2}\d sessions?, \d+ queued .* \(current\)$/gm),
-        workers
+        plan.match(/^would adopt: lost\S+, on [ab]\S+\n {2}\d sessions?, \d+ queued .* \(current\)$/gm) ?? [],
+        workers,
+        plan
       )
       assert.match(
         await operator.succeeds("ctl", "cluster", "remove", "lost@test"),

@@ -158,12 +158,13 @@ export class Life {
     const ended = this.inbox.received.slice(this.seen).flatMap(({ ended }) => ended.map(keyOf))
     assert.isEmpty(active.map(keyOf).filter((key) => ended.includes(key)), `${event}: an end was told too early`)
     assert.strictEqual(active.length === 0, health === "ok", event)
-    this.seen = this.inbox.received.length
     this.lasted.clear()
     const [first] = this.running
     if (first !== undefined && active.some((row) => row.needs_acknowledgement)) {
       await first.ctl("alerts", "acknowledge", "--all")
+      await this.settle()
     }
+    this.seen = this.inbox.received.length
   }
 
   served(): Promise<void> {
