@@ -47,6 +47,12 @@ export class Backups {
     }
   }
 
+  /** Returns the function that deletes the present files of the machine. The broker leaves those of a lost disk alone. */
+  ofLostDisk({ name }: Machine): () => void {
+    const own = this.files().filter((file) => file.startsWith(`${name}@test-`) && file.endsWith(".sqlite"))
+    return () => own.forEach((file) => fs.rmSync(path.join(this.directory, file)))
+  }
+
   private files(): ReadonlyArray<string> {
     return fs.readdirSync(this.directory).sort()
   }

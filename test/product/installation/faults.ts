@@ -29,9 +29,11 @@ export const loseDisk = async (site: Installation, machine: Machine): Promise<vo
   await cluster.replicated()
   diary.step(`${machine.name} loses its disk`)
   await machine.loseDisk()
+  const deleteOldBackups = site.backups.ofLostDisk(machine)
   await cluster.untilAlert("the dead node", ({ kind }) => kind === "member_down")
   diary.step(`${machine.name} returns with an empty disk`)
   await recovered(site)
+  deleteOldBackups()
 }
 
 export const fillDisk = async (site: Installation, { disk, members, name }: Machine, pauseMillis: number) => {
