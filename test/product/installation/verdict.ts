@@ -39,7 +39,12 @@ export const countMessages = async ({ cluster, diary, mailbox, plant }: Installa
     const told = toldFor(loser, losses)
     const dropped = droppedCopies(loser, backend, owed)
     diary.step(`the alerts count ${told} messages for ${loser.name}, which lacks ${JSON.stringify(dropped)}`)
-    assert.isAtMost(told, dropped.lost + dropped.unacknowledged + dropped.duplicates, "the count of the alerts")
+    // While a denied session moves, a message goes to both nodes, and each counts it. Each publisher may have one.
+    const hasMoved = losses.filter(({ kind, subject }) =>
+      kind === "message_missed" && subject === loser.name
+    ).length > 1
+    const twice = hasMoved ? plant.devices.filter(({ publishes }) => publishes).length : 0
+    assert.isAtMost(told, dropped.lost + dropped.unacknowledged + dropped.duplicates + twice, "the count of the alerts")
   }
 
   for (const receiver of receivers.filter(({ name }) => !losses.some(({ subject }) => subject === name))) {
