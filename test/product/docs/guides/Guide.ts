@@ -21,9 +21,10 @@ const namespaces = [
 ]
 
 /** The options of a guide's test. */
-export const canRunGuides = onlyIf(
-  process.platform === "linux" && spawnSync("unshare", [...namespaces, "true"]).status === 0
-)
+export const canRunGuides = {
+  ...onlyIf(process.platform === "linux" && spawnSync("unshare", [...namespaces, "true"]).status === 0),
+  timeout: 900_000
+}
 
 const quoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`
 

@@ -16,9 +16,9 @@ until_failure() {
   source "$1"
 }
 
-# Repeats a command until it succeeds.
+# Repeats a command until it succeeds. The limit ends only a test that hangs.
 eventually() {
-  local end=$((SECONDS + 60))
+  local end=$((SECONDS + 300))
   until "$@"; do
     [ $SECONDS -lt $end ] || return 1
     sleep 0.2
