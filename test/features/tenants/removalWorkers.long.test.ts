@@ -51,7 +51,9 @@ describe("removals with workers", () => {
   it("disconnects a deleted user on all workers, and gives its queues to a later one only on request", async () => {
     await node.ctlInProcess("tenants", "add", "gamma")
     await addUser("dev", "gamma")
-    const clients = await Promise.all(clientIds.map((clientId) => connect(clientId, "gamma")))
+    // A busy machine refuses some of eight passwords that come at once.
+    const clients = []
+    for (const clientId of clientIds) clients.push(await connect(clientId, "gamma"))
     for (const client of clients) await client.subscribe("jobs", 1)
     await node.ctlInProcess("users", "delete", "gamma/dev")
     for (const client of clients) await client.expectRefused(0x98)
