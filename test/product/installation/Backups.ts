@@ -32,7 +32,7 @@ export class Backups {
     const before = new Set(fs.readdirSync(this.directory))
     await this.diary.until("new backups replace all files", () => this.files().filter((file) => before.has(file)))
     for (const { name } of this.machines) {
-      const own = this.files().filter((file) => file.startsWith(`${name}@test-`) && file.endsWith(".sqlite"))
+      const own = this.backupsOf(name)
       assert.includeMembers([keep, keep + 1], [own.length], `the backups of ${name}: ${own}`)
       const [copy, data] = [path.join(this.folder, `${name}.sqlite`), path.join(this.folder, `${name}-restored`)]
       fs.linkSync(path.join(this.directory, own.at(-1)!), copy)
@@ -49,8 +49,12 @@ export class Backups {
 
   /** Returns the function that deletes the present files of the machine. The broker leaves those of a lost disk alone. */
   ofLostDisk({ name }: Machine): () => void {
-    const own = this.files().filter((file) => file.startsWith(`${name}@test-`) && file.endsWith(".sqlite"))
+    const own = this.backupsOf(name)
     return () => own.forEach((file) => fs.rmSync(path.join(this.directory, file)))
+  }
+
+  private backupsOf(name: string): ReadonlyArray<string> {
+    return this.files().filter((file) => file.startsWith(`${name}@test-`) && file.endsWith(".sqlite"))
   }
 
   private files(): ReadonlyArray<string> {
