@@ -36,7 +36,18 @@ export class StoreContent {
   }
 }
 
-const pack = (changes: Changes, now: number, from?) => serialize([changes, now, from?.highest])
+const mapNumbers = (value: unknown, change: (number: number) => unknown): unknown =>
+  typeof value === "number" || value instanceof Number
+    ? change(value)
+    : Array.isArray(value)
+    ? value.map((one) => mapNumbers(one, change))
+    : value?.constructor === Object
+    ? Object.fromEntries(Object.entries(value).map(([key, one]) => [key, mapNumbers(one, change)]))
+    : value
+
+/** Boxed numbers have one size. A plain one has 4 or 8 bytes, as the compiler has left it, so runs would differ. */
+const pack = (changes: Changes, now: number, from?) => serialize(mapNumbers([changes, now, from?.highest], Object))
+const unpack = (batch: Uint8Array) => mapNumbers(deserialize(batch), Number)
 
 const deepCopy = (value: unknown): unknown =>
   value instanceof Map
@@ -73,7 +84,7 @@ export class Disk {
     const markOf = () => [...this.replicas.values()].find((one) => one.content === content)?.mark
     const writePacked = (batch: Uint8Array) => {
       rule(markOf()?.isSealed !== true, "a sealed replica takes no batch")
-      const [changes, now, { message = 0, session = 0 } = {}] = deserialize(batch)
+      const [changes, now, { message = 0, session = 0 } = {}] = unpack(batch)
       Effect.runSync(content.write(changes, now))
       const { highest } = content
       Object.assign(highest, {
