@@ -361,7 +361,7 @@ export interface BrokerSettings {
       readonly mailbox_capacity?: number | undefined
     } | undefined
     readonly queue?: {
-      /** How many messages may wait for one offline or slow client, 0 to 10,000,000. At the limit, the broker drops a message as queue.when_full says, and counts it. 0 = automatic, which stores up to 1,000,000 messages with QoS 1 and 2 for a persistent session or a shared group. Messages in flight do not count. With 0, a queue holds 1,000 messages with QoS 0 or for a clean session. While the client is connected, and for 5 minutes after that, it may instead hold 256 MiB of them. If the disk runs short, a session that holds more than a quarter of the store's budget loses its oldest messages (docs/reference/limits.md). */
+      /** How many messages may wait for one offline or slow client, 0 to 10,000,000. At the limit, the broker drops a message as queue.when_full says, and counts it. 0 = automatic, which stores up to 1,000,000 messages with QoS 1 and 2 for a persistent session or a shared group. Messages in flight do not count. With 0, a queue holds 1,000 messages with QoS 0 or for a clean session. While the client is connected, and for 5 minutes after that, it may instead hold 256 MiB of them. If the disk runs short, a session above its share of the store's budget loses its oldest messages (docs/reference/limits.md). */
       readonly capacity?: number | undefined
       /** How many bytes of messages may wait for one client, "64KiB" to "1TiB", in memory and on disk together. At the limit, the broker drops a message as queue.when_full says, and counts it. A single message always fits. */
       readonly max_bytes?: string | number | undefined
@@ -1323,7 +1323,7 @@ export interface BrokerSettings {
     readonly mailbox_capacity?: number | undefined
   } | undefined
   readonly queue?: {
-    /** How many messages may wait for one offline or slow client, 0 to 10,000,000. At the limit, the broker drops a message as queue.when_full says, and counts it. 0 = automatic, which stores up to 1,000,000 messages with QoS 1 and 2 for a persistent session or a shared group. Messages in flight do not count. With 0, a queue holds 1,000 messages with QoS 0 or for a clean session. While the client is connected, and for 5 minutes after that, it may instead hold 256 MiB of them. If the disk runs short, a session that holds more than a quarter of the store's budget loses its oldest messages (docs/reference/limits.md). */
+    /** How many messages may wait for one offline or slow client, 0 to 10,000,000. At the limit, the broker drops a message as queue.when_full says, and counts it. 0 = automatic, which stores up to 1,000,000 messages with QoS 1 and 2 for a persistent session or a shared group. Messages in flight do not count. With 0, a queue holds 1,000 messages with QoS 0 or for a clean session. While the client is connected, and for 5 minutes after that, it may instead hold 256 MiB of them. If the disk runs short, a session above its share of the store's budget loses its oldest messages (docs/reference/limits.md). */
     readonly capacity?: number | undefined
     /** How many bytes of messages may wait for one client, "64KiB" to "1TiB", in memory and on disk together. At the limit, the broker drops a message as queue.when_full says, and counts it. A single message always fits. */
     readonly max_bytes?: string | number | undefined

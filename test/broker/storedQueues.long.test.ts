@@ -173,7 +173,23 @@ describe("abandoned sessions", () => {
     async (count, size, atOnce) => outliveThem(await start(`store.max_size = "3MiB"`), count, size, atOnce)
   )
 
-  it("do not either on a small disk", onlyIf(canMount), async () => {
+  it("cause no refusal if each is within a share, and raise an alert", async () => {
+    const node = await start(`store.max_size = "3MiB"`)
+    await abandon(node, "device", "command", 20 * day)
+    const publisher = await node.connect(5)
+    await publisher.publish("command", "open", { qos: 1 })
+    const payloads = Array.from({ length: 50 }, () => "x".repeat(4_000))
+    for (let at = 0; at < 30; at++) {
+      await abandon(node, `app-${at}`, `events/${at}`, (40 - at) * day)
+      expect(await publishMany(publisher, `events/${at}`, payloads)).toHaveLength(payloads.length)
+    }
+    const alert = node.broker.services.log.alerts.active.find(({ kind }) => kind.name === "abandoned_sessions")
+    expect(alert?.count).toBe(dropsOf(node).storeFull)
+    expect(node.broker.sessions.get("app-29")?.pending).toBeGreaterThan(0)
+    await (await resume(node, "device")).receive("publish", { payload: "open" })
+  })
+
+  it("cause no refusal and no loss for others on a small disk", onlyIf(canMount), async () => {
     const disk = new SmallDisk(6 * mebibyte)
     onTestFinished(() => disk.remove())
     const node = await start("", (all) => ({ ...all, node: { ...all.node, dataDir: disk.directory } }))

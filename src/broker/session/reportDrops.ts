@@ -13,7 +13,8 @@ import { expiryOf } from "./doubt/sessionEnd.ts"
 import type { Addressee } from "./giveUp.ts"
 import type { SessionServices } from "./SessionServices.ts"
 
-const abandonedMillis = 7 * 86_400_000
+/** A session counts as abandoned when its client has been away this long. */
+export const abandonedMillis = 7 * 86_400_000
 /** A stop may disconnect a client this long before its last commit. */
 const stoppingMillis = 60_000
 

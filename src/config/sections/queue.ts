@@ -23,7 +23,7 @@ export const sessionQueue = {
 
     Messages in flight do not count. With 0, a queue holds 1,000 messages with QoS 0 or for a clean session. While the
     client is connected, and for 5 minutes after that, it may instead hold 256 MiB of them. If the disk runs short,
-    a session that holds more than a quarter of the store's budget loses its oldest messages
+    a session above its share of the store's budget loses its oldest messages
     (docs/reference/limits.md).`,
   maxBytes: setting("max_bytes", "Maximum queue size", size("64KiB", "1TiB"), "1GiB", "uniform")`
     How many bytes of messages may wait for one client, {range}, in memory and on disk together. At the limit, the

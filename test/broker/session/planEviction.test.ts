@@ -37,6 +37,11 @@ it("the sessions of a tenant divide one share", () => {
   expect(countsOf([of("a", 100), of("a", 900), of("a", 900), of("b", 900)], Infinity)).toEqual([0, 450, 450, 0])
 })
 
+it("the sessions that have been away for a week divide one share, and the shortest keep all", () => {
+  const queues = [queue(100, 80 * day), queue(900, 30 * day), queue(900, 7 * day), queue(900, 7 * day - 1), queue(900)]
+  expect(countsOf(queues, Infinity)).toEqual([0, 450, 450, 0, 0])
+})
+
 it("one queue loses no more than its limit, and the others do not make up for it", () => {
   expect(countsOf([queue(90_000, day), queue(2_000, day)], 1_000_000, { bytesOfOne: 50_000 })).toEqual([500, 0])
 })

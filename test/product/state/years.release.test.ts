@@ -45,6 +45,7 @@ const [states, stateBytes, eventsAtOnce] = [110, 5_000, 30]
 const memoryBytes = 256 * 2 ** 20
 /** The first sessions expire after 90 days. */
 const warmUpMonths = 4
+const warningsOfDrops = ["abandoned_sessions", "dead_letters_displaced", "history_shortened", "session_expiring"]
 const noise = randomBytes(stateBytes).toString("base64")
 const historian = { clientId: "historian", clean: false, properties: { sessionExpiryInterval: 0xffff_ffff } }
 
@@ -145,9 +146,11 @@ it.for(runs)(
       if (month === 1) await home.returnOfHistorian(node)
       history.push({ ...await home.liveMonth(node, load), logBytes: node.log().length })
       await node.cutPower()
-      expect(history.at(-1)?.alerts, "abandoned sessions need no operator").toEqual([])
+      expect(history.at(-1)?.alerts.filter((name) => !warningsOfDrops.includes(name))).toEqual([])
       expect(node.log()).not.toMatch(/level=error|refused/)
-      if (month > warmUpMonths) expect(node.log()).toMatch(/short of space, long queues/)
+      if (month <= warmUpMonths) continue
+      expect(node.log()).toMatch(/short of space, long queues/)
+      expect(history.at(-1)?.alerts).toContain("abandoned_sessions")
     }
 
     // A measurement can include garbage. So the medians of the two halves after the warm-up are compared.

@@ -1,8 +1,10 @@
 // Decides which sessions lose how many stored messages when the store is short of space. Pure.
-// Invariant: no queue is cut below its share. The sessions of a tenant divide one share by max-min fairness.
+// Invariant: no queue is cut below its share. The sessions of a tenant divide one share by max-min fairness, and so do
+// all other abandoned sessions, because an app with random client ids would else get a share for each of its starts.
 // The technique is weighted water-filling: a queue is cut only when all queues with a larger product of size and
 // absence have been cut to its product.
 import { sumOf } from "../../../base/std/collections.ts"
+import { abandonedMillis } from "../reportDrops.ts"
 import { levelOf } from "./FairShares.ts"
 
 export interface QueueSize {
@@ -34,12 +36,18 @@ const decadeMillis = 3_650 * 86_400_000
 const weightOf = ({ absentMillis }: QueueSize): number =>
   absentMillis === undefined ? 1 : Math.min(1_000 + Math.max(0, absentMillis), decadeMillis)
 
+const abandoned = Symbol("abandoned")
+
+/** The queues with the same result divide one share. Undefined: the queue has its own. */
+const shareholderOf = ({ absentMillis = 0, tenant }: QueueSize): string | symbol | undefined =>
+  tenant ?? (absentMillis >= abandonedMillis ? abandoned : undefined)
+
 export const planEviction = <Queue extends QueueSize>(
   queues: ReadonlyArray<Queue>,
   { bytesOfOne, shareBytes, wantedBytes }: EvictionLimits
 ): EvictionPlan<Queue> => {
-  const claims = [...Map.groupBy(queues, ({ tenant }) => tenant)].flatMap(([tenant, own]) => {
-    const share = tenant === undefined ? shareBytes : levelOf(Float64Array.from(own, ({ bytes }) => bytes), shareBytes)
+  const claims = [...Map.groupBy(queues, shareholderOf)].flatMap(([holder, own]) => {
+    const share = holder === undefined ? shareBytes : levelOf(Float64Array.from(own, ({ bytes }) => bytes), shareBytes)
     return own.filter(({ bytes }) => bytes > share).map((queue) => ({ queue, share, weight: weightOf(queue) }))
   })
   const lossAt = (level: number) => ({ queue, share, weight }: typeof claims[number]) =>
