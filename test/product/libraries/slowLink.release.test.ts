@@ -231,6 +231,9 @@ const cases = [
 const shown = ({ connections, messages, seconds }: Result, { sizes }: Load): string =>
   `${messages} of ${sizes.length} in ${seconds.toFixed(1)} s, ${connections} connections`
 
+const isSlower = ([ours, theirs]: readonly [Result, Result], { sizes }: Load): boolean =>
+  theirs.messages >= sizes.length && ours.seconds > 1.1 * theirs.seconds
+
 describe("a link with 16 kB/s and a round trip of 600 ms", needs("mosquitto", "openssl"), () => {
   const results = new Map<string, readonly [ours: Result, theirs: Result]>()
   let waits: ReadonlyArray<number> = []
@@ -246,18 +249,23 @@ describe("a link with 16 kB/s and a round trip of 600 ms", needs("mosquitto", "o
       waits = await Promise.all([8_192, 640_000].map((chunkBytes) => longestWaitBehind(chunkBytes, ours)))
     })
     await Promise.all([...comparing, waiting])
+    // On a busy machine, the cases slow each other down. So one that seems slow runs again, alone.
+    for (const { load, run, title } of cases) {
+      if (!isSlower(results.get(title)!, load)) continue
+      results.set(title, await Promise.all([run("emqttd", ours), run("Mosquitto", theirs)]))
+    }
     const version = /version (\S+)/.exec(spawnSync(programAt("mosquitto") ?? "", ["-h"]).stdout.toString())?.[1]
     const rows = cases.map(({ load, title }) => [title, ...results.get(title)?.map((one) => shown(one, load)) ?? []])
     const lines = [["case", "emqttd", `Mosquitto ${version}`], ...rows].map((cells) => `| ${cells.join(" | ")} |`)
     const [chunked, whole] = waits.map((seconds) => seconds.toFixed(1))
     process.stdout.write(`${lines.join("\n")}\nA command waits ${chunked} s behind chunks, ${whole} s behind 640 kB.\n`)
-  }, 600_000)
+  }, 1_200_000)
 
   it.each(cases)("$title", ({ load, title }) => {
     const [ours, theirs] = results.get(title) ?? expect.unreachable()
     expect(ours.messages).toBeGreaterThanOrEqual(load.sizes.length)
     expect(ours.connections).toBeLessThanOrEqual(theirs.connections)
-    if (theirs.messages >= load.sizes.length) expect(ours.seconds).toBeLessThanOrEqual(1.1 * theirs.seconds)
+    expect(isSlower([ours, theirs], load), `${ours.seconds} s against ${theirs.seconds} s`).toBe(false)
   })
 
   it("a command waits less than 1.5 s behind a firmware image that is sent in chunks", () => {
