@@ -139,12 +139,28 @@ describe("the .deb", () => {
     assert.isFalse(fs.existsSync(path.join(root, "etc/emqttd")))
   })
 
+  /** So a new file in the data directory is not forgotten. */
+  const namedInSource = () => {
+    const names = run("grep", "-rhoP", 'join\\([\\w.]*dataDir\\w*, "\\K[^"]+', path.join(projectRoot, "src")).split(
+      "\n"
+    )
+    assert.include(names, "token-keys.json")
+    return names.filter((name) => name !== "")
+  }
+
   it("purges keys, secrets and backups in the data directory, but no other file, and follows no link", () => {
     const data = path.join(root, "var/lib/emqttd")
     const made = [
       "files/emqttd-authority-0123456789ab.pem",
       `files/.${randomUUID()}.pem`,
       "membership/secret",
+      "replicas/b@plant-0a1b2c3d/store.sqlite",
+      "replicas-set-aside/b@plant-0a1b2c3d/replica.json",
+      "adopted-2030-01-01T00-00-00.000Z/store.sqlite",
+      "store.sqlite.adopted",
+      "store.sqlite.before-upgrade",
+      "store.sqlite.moved-wal",
+      ...namedInSource(),
       "nightly/a.sqlite",
       "nightly/a.sqlite.unfinished-wal",
       "worker-2/store.sqlite",
