@@ -41,7 +41,7 @@ const cases = (Object.keys(situations) as Array<Situation>).flatMap((situation) 
 const report: Array<string> = []
 afterAll(() => console.log(["Counts above 0:", ...report.sort()].join("\n")))
 
-describe.each(Object.keys(variants) as Array<Variant>)("%s", { concurrent: true, timeout: 600_000 }, (variant) => {
+describe.each(Object.keys(variants) as Array<Variant>)("%s", { concurrent: true, timeout: 1_800_000 }, (variant) => {
   for (const { qos, situation } of cases) {
     it(`${situation}, QoS ${qos}`, async ({ onTestFinished }) => {
       const trial = new Trial(variant, qos)

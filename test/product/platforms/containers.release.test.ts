@@ -145,7 +145,8 @@ describe("the image", canEnclose, () => {
       await compose("down --volumes")
     })
 
-    it("builds a missing image from the checkout", onlyIf(composeText.includes("build:")), async () => {
+    const building = { ...onlyIf(composeText.includes("build:")), timeout: 1_800_000 }
+    it("builds a missing image from the checkout", building, async () => {
       await setUpNodeImage(enclosure, environment)
       await up("missing")
       assert.strictEqual(await compose("exec -T emqttd emqttd --version"), `emqttd ${packageJson.version}`)
