@@ -37,14 +37,17 @@ const withRequire = (source: string): string =>
     .replace(/\bexport(\{[^}]*\})/g, (_, names) =>
       `Object.assign(exports, ${names.replace(/([\w$]+) as (\w+)/g, "$2:$1")})`)
 
-/** Sucrase keeps comments, which are an eighth of the compressed script. This removes those that begin a line. */
-const withoutComments = (source: string): string => source.replace(/^ *(?:\/\/.*|\/\*\*[^]*?\*\/)$/gm, "")
+/**
+ * Sucrase keeps comments and indentation, which are a fifth of the compressed script. This removes the indentation, and
+ * the comments that begin a line. So the text of a template literal must not span lines.
+ */
+const withoutLayout = (source: string): string => source.replace(/^ *(?:\/\/.*|\/\*\*[^]*?\*\/)$|^ +/gm, "")
 
 const translate = async (file: string): Promise<string> => {
   // An import would put this development tool into the executable.
   const { transform }: typeof import("sucrase") = createRequire(import.meta.url)("sucrase")
   const source = await readFile(file, "utf8")
-  return file.endsWith(".mjs") ? withRequire(source) : transform(withoutComments(source), {
+  return file.endsWith(".mjs") ? withRequire(source) : transform(withoutLayout(source), {
     transforms: file.endsWith(".tsx") ? ["typescript", "jsx", "imports"] : ["typescript", "imports"],
     jsxRuntime: "automatic",
     jsxImportSource: "preact",
