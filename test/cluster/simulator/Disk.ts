@@ -37,7 +37,7 @@ export class StoreContent {
 }
 
 const mapNumbers = (value: unknown, change: (number: number) => unknown): unknown =>
-  typeof value === "number" || value instanceof Number
+  value?.constructor === Number
     ? change(value)
     : Array.isArray(value)
     ? value.map((one) => mapNumbers(one, change))
