@@ -2,17 +2,15 @@
 // and chart into docs/. With an argument such as `ordinary`, it measures other scenarios for a table of their own.
 // "Measuring speed" in docs/internals/testing.md lists the settings.
 // Invariant: only a complete run changes docs/, and its raw results are enough to write the same again.
-import { spawnSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
 import { type Broker, chosenBrokers, projectRoot } from "./brokers.ts"
 import { buildLoadGenerator, type Result, runLoadGenerator } from "./loadGenerator.ts"
-import { hardware } from "./machine.ts"
+import { origin, runsOf } from "./origin.ts"
 import { chart, errorsOf, type Frame, pageSection, type Row, terminalReport } from "./report.ts"
 import { syncRate } from "./ordinaryLoad.ts"
 import {
-  asHeadline,
   connectRows,
   everydayRows,
   fleetRows,
@@ -28,7 +26,6 @@ import { measureTokens } from "./measureTokens.ts"
 import { runRecoveryProbe } from "./recoveryProbe.ts"
 import { runSubscribeProbe } from "./subscribeProbe.ts"
 import { summary, summaryTarget } from "./summary.ts"
-import { withFleetRow } from "./withFleetRow.ts"
 import { readSection, writeSection } from "./writtenSection.ts"
 
 const numberFrom = (name: string, otherwise: number): number => {
@@ -111,56 +108,21 @@ const takesPart = (scenario: Scenario, broker: Broker): boolean => {
   return broker.takesPart(scenario)
 }
 
-const environmentGiven = (): string =>
-  ["RUNS", "SECS", "WARMUP", "QUICK", "ONLY", "DEVICES", "SPREAD", "BROKERS", "EMQTTD", "STORE_URL"]
-    .flatMap((name) => process.env[name] === undefined ? [] : [`${name}=${JSON.stringify(process.env[name])} `]).join(
-      ""
-    )
-
-const programsGiven = (): string =>
-  ["MOSQUITTO", "FLASHMQ", "RABBITMQ", "BASE"].flatMap((name) => process.env[name] === undefined ? [] : [`${name}=… `])
-    .join("")
-
-const commit = (): string =>
-  spawnSync("git", ["describe", "--always", "--dirty", "--exclude=*"], { cwd: projectRoot, encoding: "utf8" }).stdout
-    ?.trim() || "unknown"
-
+/** What the method of the page does not say. */
 const method = (): string => {
-  const medians = `medians of ${runs} run${runs === 1 ? "" : "s"}`
-  const inTurn = "brokers in turn, a fresh process each time"
   const lasting = (least: number, leastWarmup: number) =>
-    `${medians} of ${atLeast(seconds, least)} s after ${atLeast(warmup, leastWarmup)} s of warm-up, ${inTurn}`
-  if (part === "fleet") {
-    return `${medians}, and one run each with TLS and with chosen passwords; brokers in turn, MQTT 3.1.1`
-  }
-  const others = "The other brokers need less warm-up"
+    runsOf(runs, atLeast(seconds, least), atLeast(warmup, leastWarmup))
+  if (part === "fleet") return `${runs} runs, but one each with TLS and with chosen passwords`
   if (part === "everyday") {
     return `${lasting(0, 5)}. A load with a fixed number of messages first runs two or three times on other topics`
   }
-  if (part === "ordinary") return `${lasting(6, 20)}; 64-byte payloads, MQTT 3.1.1. ${others}`
-  if (part === "connect") return `${lasting(20, 10)}. ${others}. \`new-churn\` has none, and takes ${seconds} s`
-  return `${lasting(0, 0)}; 64-byte payloads, MQTT 3.1.1. ` +
-    "With durable sessions, emqttd and RabbitMQ warm up for at least 10 s, and workers for 30 s. " +
-    "A run of `churn` takes at least 20 s. Beside four workers, FlashMQ has four threads"
-}
-
-const setup = (startedAt: Date, chosen: ReadonlyArray<Broker>): Frame["setup"] => {
-  const distribution = fs.existsSync("/etc/os-release")
-    ? /^PRETTY_NAME="?([^"\n]+)/m.exec(fs.readFileSync("/etc/os-release", "utf8"))?.[1]
-    : undefined
-  return [
-    ["date", startedAt.toISOString().slice(0, 16).replace("T", " ") + " UTC"],
-    ["commit", commit()],
-    [
-      "machine",
-      `${hardware()} shared by broker and load generator, ${
-        Math.round(os.totalmem() / 2 ** 30)
-      } GiB, Linux ${os.release()}${distribution === undefined ? "" : `, ${distribution}`}`
-    ],
-    ["versions", `${chosen.map((broker) => broker.title).join(", ")}, Bun ${process.versions["bun"] ?? "-"}`],
-    ["command", `\`${programsGiven()}${environmentGiven()}make ${target}\``],
-    ["method", method()]
-  ]
+  if (part === "ordinary") return lasting(6, 20)
+  if (part === "connect") return `${lasting(20, 10)}. \`new-churn\` has no warm-up, and takes ${seconds} s`
+  if (part === "more") return lasting(0, 0)
+  return `${
+    lasting(0, 0)
+  }. With durable sessions, emqttd and RabbitMQ warm up for at least 10 s, and workers for 30 s. ` +
+    "A run of `workers-churn` takes at least 20 s. Beside four workers, FlashMQ has four threads"
 }
 
 const progress = (scenario: Scenario, result: Result): string =>
@@ -193,7 +155,7 @@ const measureAll = async (): Promise<string> => {
   const save = (line: Header | Row) => fs.appendFileSync(rawFile, JSON.stringify({ ...line, at: new Date() }) + "\n")
   save({
     brokers: chosen,
-    setup: setup(startedAt, chosen),
+    setup: `${origin(`make ${target}`)} ${method()}.`,
     scenarios: ids,
     measurements: plan.length,
     section: isWhole ? target : undefined
@@ -208,11 +170,6 @@ const measureAll = async (): Promise<string> => {
 
 const page = "reference/benchmarks.md"
 
-const writeHeadline = (frame: Frame): void => {
-  writeSection(page, "bench", pageSection(frame))
-  fs.writeFileSync(path.join(projectRoot, "docs/pictures/benchmarks.svg"), chart(frame))
-}
-
 /** Returns the exit code. */
 const report = (rawFile: string): number => {
   const lines = fs.readFileSync(rawFile, "utf8").trim().split("\n")
@@ -223,10 +180,11 @@ const report = (rawFile: string): number => {
   const frame: Frame = { ...header, scenarios: header.scenarios.map(scenarioNamed), rows }
   console.log(`\n${terminalReport(frame)}\n\nRaw results: ${path.relative(projectRoot, rawFile)}`)
   if (header.section !== undefined && rows.length >= header.measurements) {
-    if (header.section === "bench") writeHeadline({ ...frame, scenarios: frame.scenarios.map(asHeadline) })
-    else writeSection(page, header.section, pageSection(frame))
-    if (header.section === "bench WHAT=fleet") writeHeadline(withFleetRow(readSection(page, "bench"), frame))
-    writeSection(page, summaryTarget, summary((name) => readSection(page, name)))
+    writeSection(page, header.section, pageSection(frame))
+    if (header.section === "bench") {
+      fs.writeFileSync(path.join(projectRoot, "docs/pictures/benchmarks.svg"), chart(frame))
+    }
+    writeSection("../README.md", summaryTarget, summary((name) => readSection(page, name)))
     console.log("wrote docs/reference/benchmarks.md")
   }
   return rows.some(({ result }) => errorsOf(result).length > 0) ? 1 : 0

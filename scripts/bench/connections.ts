@@ -15,7 +15,7 @@ import { increment, sumOf } from "../../src/base/std/collections.ts"
 import { freePort } from "../freePort.ts"
 import { builtExecutable, residentBytes, scratchFolder, startEmqttd } from "./brokers.ts"
 import { buildLoadGenerator, program, type Result } from "./loadGenerator.ts"
-import { dateAndHardware } from "./machine.ts"
+import { origin } from "./origin.ts"
 import { millisOf } from "./millisOf.ts"
 import { ProbeClient } from "./ProbeClient.ts"
 import { median } from "./report.ts"
@@ -250,7 +250,8 @@ const former = base === undefined ? undefined : await measure(base)
 const columns = former === undefined ? [own] : [own, former]
 const pace = rate > 0 ? `, ${rate.toLocaleString("en")} new ones a second` : ""
 const table = [
-  `${dateAndHardware()} shared by ${workers} workers and ${generators} load generators; \`CLIENTS=${clients} make bench WHAT=connections\`.`,
+  `${origin(`CLIENTS=${clients} make bench WHAT=connections`)} ` +
+  `${workers} workers and ${generators} load generators share the cores.`,
   "",
   `| ${clients.toLocaleString("en")} clients with a subscription each${pace} |${former ? " emqttd | BASE |" : " |"}`,
   `| --- |${" ---: |".repeat(columns.length)}`,

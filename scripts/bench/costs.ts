@@ -1,14 +1,14 @@
 // Measures how much a feature slows down the packet path: it runs the same load with and without the feature in the
-// settings, in turn. Other work on the machine can only make a run slower, so the result compares the best run of each.
-// The ratios of the pairs show how much the machine was disturbed. `make bench WHAT=costs` runs it and writes its
-// section of docs/reference/benchmarks.md. Environment: RUNS=9 SECS=1 WARMUP=1.5. With ONLY=rules it measures one
-// feature and only prints the table.
+// settings, in turn. The result is the median of the ratios within each pair of runs. `make bench WHAT=costs` runs it
+// and writes its section of docs/reference/benchmarks.md. Environment: RUNS=9 SECS=1 WARMUP=1.5. With ONLY=rules it
+// measures one feature and only prints the table.
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
 import { startEmqttd } from "./brokers.ts"
 import { buildLoadGenerator, runLoadGenerator } from "./loadGenerator.ts"
-import { dateAndHardware } from "./machine.ts"
+import { origin, runsOf } from "./origin.ts"
+import { median } from "./report.ts"
 import { writeSection } from "./writtenSection.ts"
 
 const numberFrom = (name: string, otherwise: number): number => Number(process.env[name] || otherwise)
@@ -89,23 +89,17 @@ const main = async (): Promise<void> => {
         const second = await once(variant.with, load)
         pairs.push({ without: first ?? await once(variant.without, load), with: second })
       }
-      const ratios = pairs.map((pair) => pair.with / pair.without)
-      const without = Math.max(...pairs.map((pair) => pair.without))
-      const best = Math.max(...pairs.map((pair) => pair.with))
-      const spread = `${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)}`
-      lines.push(`| ${variant.title} | ${name} | ${(best / without).toFixed(2)} | ${spread} |`)
+      const ratio = median(pairs.map((pair) => pair.with / pair.without)) ?? NaN
+      lines.push(`| ${variant.title} | ${name} | ${ratio.toFixed(2)} |`)
       console.log(lines.at(-1))
     }
   }
   if (only !== "") return
   const section = [
-    `${dateAndHardware()}, load average ${
-      (os.loadavg()[1] ?? 0).toFixed(1)
-    }; \`RUNS=${runs} SECS=${seconds} make bench WHAT=costs\`. ` +
-    `The ratio compares the messages per CPU second with and without, in the best of ${runs} runs each.`,
+    `${origin("make bench WHAT=costs")} ${runsOf(runs, seconds, warmup)}.`,
     "",
-    "| | load | ratio | range of single runs |",
-    "| --- | --- | ---: | ---: |",
+    "| with | load | messages per CPU second, as a ratio to a broker without |",
+    "| --- | --- | ---: |",
     ...lines
   ].join("\n")
   writeSection("reference/benchmarks.md", "bench WHAT=costs", section)

@@ -27,18 +27,24 @@ const benchmarks = new Map(Object.entries<Benchmark>({
   brokers: {
     does: "measure the ordinary load and the full loads beside other brokers, into docs/reference/benchmarks.md",
     variables: "RUNS=3 SECS=3 QUICK=1 ONLY=qos0,fanout",
+    needs: "executable",
     before: process.env["ONLY"] || process.env["FROM"] ? undefined : ["scripts/bench/bench.ts", "ordinary"],
-    command: ["scripts/bench/bench.ts", ...extraArguments]
+    command: ["scripts/bench/bench.ts", ...extraArguments],
+    defaults: onExecutable
   },
   ordinary: {
     does: "measure only the ordinary load, with and without stored messages, into docs/reference/benchmarks.md",
     variables: "RUNS=3 SECS=6",
-    command: ["scripts/bench/bench.ts", "ordinary"]
+    needs: "executable",
+    command: ["scripts/bench/bench.ts", "ordinary"],
+    defaults: onExecutable
   },
   connect: {
     does: "measure short connections to a warm and to a new process, into docs/reference/benchmarks.md",
     variables: "RUNS=3",
-    command: ["scripts/bench/bench.ts", "connect"]
+    needs: "executable",
+    command: ["scripts/bench/bench.ts", "connect"],
+    defaults: onExecutable
   },
   original: {
     does: "measure the benchmark of the Erlang emqttd, into docs/reference/benchmarks.md",
@@ -49,7 +55,9 @@ const benchmarks = new Map(Object.entries<Benchmark>({
   more: {
     does: "measure further rows beside other brokers, into docs/reference/benchmarks.md",
     variables: "RUNS=3 SECS=3",
-    command: ["scripts/bench/bench.ts", "more"]
+    needs: "executable",
+    command: ["scripts/bench/bench.ts", "more"],
+    defaults: onExecutable
   },
   everyday: {
     does: "measure large, retained and queued messages beside other brokers, into docs/reference/benchmarks.md",
@@ -96,17 +104,23 @@ const benchmarks = new Map(Object.entries<Benchmark>({
   costs: {
     does: "measure what access rules and rates cost on the packet path, into docs/reference/benchmarks.md",
     variables: "RUNS=9 SECS=1",
-    command: ["scripts/bench/costs.ts"]
+    needs: "executable",
+    command: ["scripts/bench/costs.ts"],
+    defaults: onExecutable
   },
   rules: {
     does: "measure what message rules cost",
     variables: "RUNS=5 SECS=3",
-    command: ["scripts/bench/messageRules.ts"]
+    needs: "executable",
+    command: ["scripts/bench/messageRules.ts"],
+    defaults: onExecutable
   },
   payloads: {
     does: "measure what a message rule costs on each format of payloads",
     variables: "RUNS=5 MESSAGES=1000000",
-    command: ["scripts/bench/payloads.ts"]
+    needs: "executable",
+    command: ["scripts/bench/payloads.ts"],
+    defaults: onExecutable
   },
   kafka: {
     does: "measure the Kafka sink beside Mosquitto with a bridge in Go, into docs/reference/benchmarks.md",
@@ -118,7 +132,9 @@ const benchmarks = new Map(Object.entries<Benchmark>({
   plugins: {
     does: "measure what plugins cost in a thread and in process",
     variables: "RUNS=5 SECS=3",
-    command: ["scripts/bench/plugins.ts"]
+    needs: "executable",
+    command: ["scripts/bench/plugins.ts"],
+    defaults: onExecutable
   },
   library: {
     does:
@@ -130,7 +146,9 @@ const benchmarks = new Map(Object.entries<Benchmark>({
   cluster: {
     does: "measure take-overs, and the time to join a cluster with much data",
     variables: "HOPS=600",
-    command: ["scripts/bench/clusterTimes.ts"]
+    needs: "executable",
+    command: ["scripts/bench/clusterTimes.ts"],
+    defaults: onExecutable
   },
   replicas: {
     does: "measure what the replicas of stores cost, beside the last release, into docs/reference/benchmarks.md",
@@ -249,7 +267,7 @@ const run = (program: string, args: ReadonlyArray<string>, env = process.env): v
 }
 
 const measure = ({ before, command, defaults = {}, fixed, needs }: Benchmark): void => {
-  if (needs === "executable") run(process.env["MAKE"] || "make", ["--no-print-directory", "build"])
+  if (needs === "executable") run(process.env["MAKE"] || "make", ["--no-print-directory", "-s", "dist/emqttd"])
   if (needs === "package") run(process.execPath, ["scripts/release/npm/buildNpmPackage.ts"])
   const env = { ...process.env, ...fixed }
   for (const [key, value] of Object.entries(defaults)) env[key] ||= value

@@ -9,7 +9,7 @@ import { earlyClients, measureAdoption } from "./failures/measureAdoption.ts"
 import { measureStorm, stormWidth } from "./failures/measureStorm.ts"
 import { awaySeconds, measureWaits } from "./failures/measureWaits.ts"
 import { grouped, numberFrom } from "./figures.ts"
-import { dateAndHardware } from "./machine.ts"
+import { origin } from "./origin.ts"
 import { writeSection } from "./writtenSection.ts"
 
 const { BASE: base = "", ONLY, SESSIONS } = process.env
@@ -115,7 +115,7 @@ if (obstacle !== undefined) {
 }
 
 const lines = [
-  `${dateAndHardware()}; \`make bench WHAT=failures\`. ` +
+  `${origin("make bench WHAT=failures")} ` +
   "Three nodes, their clients and PostgreSQL share this machine."
 ]
 for (const [name, part] of parts) {

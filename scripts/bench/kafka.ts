@@ -10,7 +10,7 @@ import { cacheFolder, condaProgram, programAt } from "../../test/support/serverP
 import { mosquitto, type RunningBroker, startEmqttd } from "./brokers.ts"
 import { grouped, median, numberFrom } from "./figures.ts"
 import { buildLoadGenerator, runLoadGenerator } from "./loadGenerator.ts"
-import { dateAndHardware } from "./machine.ts"
+import { origin, runsOf } from "./origin.ts"
 import { cpuSecondsOf, rule } from "./measureRule.ts"
 import { writeSection } from "./writtenSection.ts"
 
@@ -103,8 +103,7 @@ try {
 }
 
 const section = [
-  `${dateAndHardware()}; ` +
-  `\`MOSQUITTO=… RUNS=${runs} SECS=${seconds} WARMUP=${warmup} make bench WHAT=kafka\`.`,
+  `${origin("make bench WHAT=kafka")} ${runsOf(runs, seconds, warmup)}.`,
   `100 publishers send 200 bytes with QoS 1 into 12 partitions of one node of Kafka ${kafkaVersions.newest}. ` +
   "The figures are messages per CPU second, without Kafka's time: the median, and the range of several runs. " +
   "A run at the fixed rate takes five times as long.",

@@ -9,7 +9,7 @@ import { freePort } from "../freePort.ts"
 import { projectRoot, scratchFolder, startProcess } from "./brokers.ts"
 import { grouped, median, numberFrom } from "./figures.ts"
 import { buildLoadGenerator, errorsOf, runLoadGenerator } from "./loadGenerator.ts"
-import { dateAndHardware } from "./machine.ts"
+import { origin, runsOf } from "./origin.ts"
 import { scenarios } from "./scenarios.ts"
 import { writeSection } from "./writtenSection.ts"
 
@@ -78,9 +78,9 @@ for (const { measure, shown, title } of rows) {
 
 const { version } = JSON.parse(fs.readFileSync(path.join(aedes, "package.json"), "utf8")) as { version: string }
 const text = [
-  `${dateAndHardware()}, ` +
-  `Node.js ${execFileSync(node, ["--version"], { encoding: "utf8" }).trim()}; ` +
-  `\`RUNS=${runs} SECS=${seconds} WARMUP=${warmup}\`. Medians, with 100 publishers and 100 subscribers over TCP.`,
+  `${origin("make bench WHAT=library")} ${runsOf(runs, seconds, warmup)}, ` +
+  `on Node.js ${execFileSync(node, ["--version"], { encoding: "utf8" }).trim()}, ` +
+  "with 100 publishers and 100 subscribers over TCP.",
   "",
   `| | emqttd | aedes ${version} | emqttd / aedes |`,
   "|---|---|---|---|",

@@ -6,7 +6,7 @@ import * as path from "node:path"
 import { setTimeout as pause } from "node:timers/promises"
 import { freePort } from "../freePort.ts"
 import { builtExecutable, type RunningBroker, scratchFolder, startEmqttd } from "./brokers.ts"
-import { dateAndHardware } from "./machine.ts"
+import { origin } from "./origin.ts"
 import { ProbeClient } from "./ProbeClient.ts"
 import { writeSection } from "./writtenSection.ts"
 
@@ -68,7 +68,7 @@ try {
     client.socket.destroy()
   })
   const section = [
-    `${dateAndHardware()}; \`make bench WHAT=lost-node\`. One of three nodes on one machine is killed. It has ` +
+    `${origin("make bench WHAT=lost-node")} One of three nodes on one machine is killed. It has ` +
     `${clients.toLocaleString("en")} offline sessions with ${messages} queued messages each.`,
     "",
     "| from `ctl cluster remove` until | time |",

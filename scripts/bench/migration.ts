@@ -9,7 +9,7 @@ import * as path from "node:path"
 import { writeFormat3 } from "../../test/support/formats/format3.ts"
 import { projectRoot } from "./brokers.ts"
 import { batchesFor, megabytes, payloadBytes } from "./largeStore.ts"
-import { dateAndHardware } from "./machine.ts"
+import { origin } from "./origin.ts"
 import { writeSection } from "./writtenSection.ts"
 
 const measure = async (title: string, hasIds: boolean): Promise<string> => {
@@ -36,7 +36,7 @@ const measure = async (title: string, hasIds: boolean): Promise<string> => {
 }
 
 const section = [
-  `${dateAndHardware()}; \`MB=${megabytes} make bench WHAT=migration\`. One start of \`dist/emqttd\` on a SQLite store of ` +
+  `${origin("make bench WHAT=migration")} One start on a SQLite store of ` +
   `${
     megabytes / 1000
   } GB, whose queues have messages with a payload of ${payloadBytes} bytes. The store is in the page cache.`,

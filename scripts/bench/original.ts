@@ -10,7 +10,7 @@ import { sumOf } from "../../src/base/std/collections.ts"
 import { builtExecutable, scratchFolder, startEmqttd } from "./brokers.ts"
 import { grouped, numberFrom } from "./figures.ts"
 import { buildLoadGenerator, errorsOf, program, runLoadGenerator } from "./loadGenerator.ts"
-import { dateAndHardware } from "./machine.ts"
+import { origin } from "./origin.ts"
 import { writeSection } from "./writtenSection.ts"
 
 const allClients = 200_000
@@ -81,6 +81,6 @@ const table = [
 ].join("\n")
 console.log(table)
 if (clients === allClients) {
-  const setup = `${dateAndHardware()}; \`make bench WHAT=original\`.`
+  const setup = origin("make bench WHAT=original")
   writeSection("reference/benchmarks.md", "bench WHAT=original", `${setup}\n\n${table}`)
 }

@@ -8,7 +8,7 @@ import { setTimeout as pause } from "node:timers/promises"
 import { startEmqttd } from "./brokers.ts"
 import { grouped } from "./figures.ts"
 import { longestWait } from "./longestWait.ts"
-import { dateAndHardware } from "./machine.ts"
+import { origin } from "./origin.ts"
 import { millisOf } from "./millisOf.ts"
 import { ProbeClient } from "./ProbeClient.ts"
 import { writeSection } from "./writtenSection.ts"
@@ -93,7 +93,7 @@ const table = [
 ]
 console.log(table.join("\n"))
 if (!process.env["RECEIVERS"]) {
-  const section = [`${dateAndHardware()}; \`make bench WHAT=receipt-calls\`.`, "", ...table]
+  const section = [origin("make bench WHAT=receipt-calls"), "", ...table]
   writeSection("reference/benchmarks.md", "bench WHAT=receipt-calls", section.join("\n"))
 }
 process.exit(columns.every((one) => [...one.values()].every(([, wait]) => wait <= maxWaitMillis)) ? 0 : 1)

@@ -4,7 +4,7 @@
 import { setTimeout as pause } from "node:timers/promises"
 import { startEmqttd } from "./brokers.ts"
 import { numberFrom } from "./figures.ts"
-import { dateAndHardware } from "./machine.ts"
+import { origin } from "./origin.ts"
 import { cpuSecondsOf } from "./measureRule.ts"
 import { ProbeClient } from "./ProbeClient.ts"
 import { writeSection } from "./writtenSection.ts"
@@ -68,7 +68,7 @@ for (const [name, expirySeconds] of [["persistent", 1_000], ["clean", 0]] as con
 }
 console.log(table.join("\n"))
 if (!process.env["WARMUP"] && !process.env["SECS"]) {
-  const section = [`${dateAndHardware()}; \`make bench WHAT=receipts\`.`, "", ...table]
+  const section = [origin("make bench WHAT=receipts"), "", ...table]
   writeSection("reference/benchmarks.md", "bench WHAT=receipts", section.join("\n"))
 }
 process.exit(isWithin ? 0 : 1)

@@ -11,7 +11,7 @@ import { freePort } from "../freePort.ts"
 import { builtExecutable, type RunningBroker, scratchFolder, startEmqttd } from "./brokers.ts"
 import { batchesFor, megabytes, payloadBytes } from "./largeStore.ts"
 import { lastRelease } from "./lastRelease.ts"
-import { dateAndHardware } from "./machine.ts"
+import { origin } from "./origin.ts"
 import { medianInterval } from "./medianInterval.ts"
 import { ProbeClient } from "./ProbeClient.ts"
 import { writeSection } from "./writtenSection.ts"
@@ -148,7 +148,7 @@ const snapshotRows = async (): Promise<ReadonlyArray<string>> => {
 }
 
 const section = [
-  `${dateAndHardware()}; \`make bench WHAT=replicas\`. ${devices.toLocaleString("en")} devices on three nodes send ` +
+  `${origin("make bench WHAT=replicas")} ${devices.toLocaleString("en")} devices on three nodes send ` +
   `${
     rate.toLocaleString("en")
   } messages a second with QoS 1, each to one subscriber on any node. The figures are the CPU time ` +

@@ -16,7 +16,8 @@ export interface Frame {
   readonly brokers: ReadonlyArray<{ readonly id: string; readonly title: string }>
   readonly scenarios: ReadonlyArray<Scenario>
   readonly rows: ReadonlyArray<Row>
-  readonly setup: ReadonlyArray<readonly [name: string, value: string]>
+  /** The sentences before the table. */
+  readonly setup: string
 }
 
 export const median = (values: ReadonlyArray<number>): number | undefined => {
@@ -49,10 +50,8 @@ export const figureOf = (
       .map((row) => Number(row.result[figure.key] ?? NaN))
   )
 
-const grouped = (value: number): string => {
-  const digits = Math.abs(value) < 10 ? 2 : Math.abs(value) < 100 ? 1 : 0
-  return value.toFixed(digits).replace(/\B(?=(\d{3})+(?!\d))/g, ",")
-}
+/** The runs differ too much for more digits. */
+const grouped = new Intl.NumberFormat("en", { maximumSignificantDigits: 3 }).format
 
 const shown = (value: number | undefined, figure: Figure): string =>
   value === undefined ? "–" : `${grouped(value)}${figure.unit === "" ? "" : ` ${figure.unit}`}`
@@ -165,7 +164,7 @@ const pageLines = (frame: Frame): ReadonlyArray<Line> =>
 /** Makes the section of docs/reference/benchmarks.md: the conditions of the measurement, and the main figures. */
 export const pageSection = (frame: Frame): string =>
   [
-    ...frame.setup.map(([name, value]) => `- ${name}: ${value}`),
+    frame.setup,
     "",
     tableOf([
       ["load", "figure", ...columns(frame)],
@@ -195,9 +194,6 @@ export const chart = (frame: Frame): string => {
   const [axis, height] = [xOf(1), 76 + 40 * bars.length]
   const text = (x: number, y: number, classes: string, content: string) =>
     `<text x="${x}" y="${y}" class="${classes}">${content}</text>`
-  const origin = frame.setup.map(([name, value]) =>
-    name === "commit" ? `, commit ${value}` : name === "`fleet`" ? `; devices: ${/\S+(?=,)/.exec(value)?.[0]}` : ""
-  ).join("")
   return [
     `<svg xmlns="http://www.w3.org/2000/svg" width="840" height="${height}" viewBox="0 0 840 ${height}">`,
     "<style>",
@@ -208,7 +204,7 @@ export const chart = (frame: Frame): string => {
     "</style>",
     `<rect class="page" width="840" height="${height}" rx="6"/>`,
     text(16, 26, "bold", "emqttd against the best peer, and the peer on disk"),
-    text(16, 44, "note", `ratios on a logarithmic scale${origin}`),
+    text(16, 44, "note", "ratios on a logarithmic scale"),
     text(axis - 8, 44, "note end", "behind"),
     text(axis + 8, 44, "note", "ahead"),
     ...bars.flatMap(({ load, note, ratio }, index) => {

@@ -649,8 +649,7 @@ export const headline: ReadonlyArray<string> = [
   "workers-qos1",
   "workers-sparse",
   "workers-durable",
-  "workers-churn",
-  "fleet"
+  "workers-churn"
 ]
 
 /** The rows of `make bench WHAT=more`. */
@@ -679,10 +678,6 @@ export const everydayRows: ReadonlyArray<string> = [
 
 /** The rows of `make bench WHAT=fleet`. */
 export const fleetRows: ReadonlyArray<string> = ["fleet", "tls-fleet", "chosen-fleet", "es256-fleet", "rs256-fleet"]
-
-/** The first table has only the first figure of a fleet. */
-export const asHeadline = (scenario: Scenario): Scenario =>
-  scenario.load === "restart" ? { ...scenario, figures: scenario.figures.slice(0, 1) } : scenario
 
 /**
  * Results that have to be 0. `given_up` is not one of them: it counts messages that took longer than half a second,

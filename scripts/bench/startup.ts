@@ -5,7 +5,7 @@ import { spawn } from "node:child_process"
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
-import { dateAndHardware } from "./machine.ts"
+import { origin } from "./origin.ts"
 import { median } from "./report.ts"
 import { writeSection } from "./writtenSection.ts"
 
@@ -57,7 +57,6 @@ const once = async (binary: string): Promise<Run> => {
 
 const binary = path.join(root, "dist/emqttd")
 await once(binary) // loads the file into the page cache
-const load = os.loadavg()[0] ?? 0
 const all: Array<Run> = []
 for (let run = 0; run < runs; run++) all.push(await once(binary))
 
@@ -67,11 +66,7 @@ const figure = (pick: (run: Run) => number): string => {
   return `${shown(median(values))} (${shown(Math.min(...values))} to ${shown(Math.max(...values))})`
 }
 const section = [
-  `${dateAndHardware()}, load average ${
-    load.toFixed(1)
-  }; \`RUNS=${runs} make bench WHAT=startup\`. Median and range of ${runs} starts of \`dist/emqttd\` (${
-    (fs.statSync(binary).size / 1e6).toFixed(0)
-  } MB).`,
+  `${origin("make bench WHAT=startup")} The table has the median and the range of ${runs} starts.`,
   "",
   "| | |",
   "| --- | ---: |",

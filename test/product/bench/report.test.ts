@@ -1,9 +1,10 @@
 // The page of benchmarks: which runs count, and that a written section leaves the text around it alone.
 import { assert, describe, it } from "@effect/vitest"
+import { hardware } from "../../../scripts/bench/machine.ts"
+import { originOn } from "../../../scripts/bench/origin.ts"
 import { chart, type Frame, pageSection, terminalReport } from "../../../scripts/bench/report.ts"
 import { scenarioNamed } from "../../../scripts/bench/scenarios.ts"
 import { summary, summaryTarget } from "../../../scripts/bench/summary.ts"
-import { withFleetRow } from "../../../scripts/bench/withFleetRow.ts"
 import { readSection, withSection } from "../../../scripts/bench/writtenSection.ts"
 
 const run = (scenario: string, broker: string, messages: number, more = {}) => ({
@@ -17,7 +18,7 @@ const frameOf = (rows: Frame["rows"]): Frame => ({
   brokers: [{ id: "mosquitto", title: "Mosquitto" }, { id: "emqttd", title: "emqttd" }],
   scenarios: [scenarioNamed("qos0"), scenarioNamed("fanin")],
   rows,
-  setup: [["date", "today"]]
+  setup: ""
 })
 
 describe("the report of make bench", () => {
@@ -32,7 +33,7 @@ describe("the report of make bench", () => {
       brokers: brokers.map((id) => ({ id, title: id })),
       scenarios: [scenarioNamed("qos0"), scenarioNamed("storm")],
       rows: brokers.flatMap((id, at) => [run("qos0", id, 100 << at), run("storm", id, 0, { served_ms: 100 << at })]),
-      setup: []
+      setup: ""
     })
     assert.include(page, "| 100 | 200 | 400 | 0.50 × |")
     assert.include(page, "| 100 ms | 200 ms | 400 ms | 0.50 × |")
@@ -52,7 +53,7 @@ describe("a run with all brokers", () => {
     brokers: Object.keys(figures).map((id) => ({ id, title: id })),
     scenarios: [scenarioNamed("durable"), scenarioNamed("workers-qos1")],
     rows: Object.entries(figures).map(([id, messages]) => run("durable", id, messages)),
-    setup: []
+    setup: ""
   }
 
   it("counts neither the other build nor the floor as a peer", () => {
@@ -78,35 +79,18 @@ describe("a run with all brokers", () => {
   })
 })
 
-describe("the row of the fleet in the headline table", () => {
-  const headline = pageSection(frameOf([run("qos0", "mosquitto", 100_000), run("qos0", "emqttd", 1_250_000)]))
-  const withRun = (section: string, commit: string, micros: number) =>
-    withFleetRow(section, {
-      brokers: [],
-      scenarios: [],
-      rows: [
-        run("fleet", "emqttd", 0, { cpu_us: micros, start_cpu_ms: 1 }),
-        run("fleet", "mosquitto", 0, { cpu_us: 800 })
-      ],
-      setup: [["date", "later"], ["commit", commit]]
-    })
-
-  it("is added or replaced, names its own run, and leaves the other lines alone", () => {
-    const frame = withRun(pageSection(withRun(headline, "aaa", 400)), "bbb", 200)
-    const added = pageSection(frame).split("\n").filter((line) => !headline.split("\n").includes(line))
-    assert.strictEqual(added.length, 2)
-    assert.match(added[0] ?? "", /^- `fleet`: commit bbb, later/)
-    assert.include(added[1], "| CPU time for each device | 800 µs | 200 µs | 4.00 × |")
-    for (const line of headline.split("\n")) assert.include(pageSection(frame), line)
-    assert.match(chart(frame), /devices: bbb.*12\.50 ×.*4\.00 ×/s)
-  })
+it("a section names its release and its machine only if they are not those of the page", () => {
+  const other = originOn("All figures are of emqttd 0.0.1 on a toaster.", "make bench")
+  const conditions = /with (emqttd \S+ on .*)\.$/.exec(other)?.[1]
+  assert.include(conditions, hardware())
+  assert.strictEqual(originOn(`All figures are of ${conditions}.`, "make bench"), "Measured by `make bench`.")
 })
 
-describe("the first table of the page", () => {
+describe("the README's table of speed", () => {
   const sectionOf = (target: string) => readSection("reference/benchmarks.md", target)
 
-  it("has the figures of the tables below it", () => {
-    assert.strictEqual(sectionOf(summaryTarget), summary(sectionOf))
+  it("has the figures of the manual", () => {
+    assert.strictEqual(readSection("../README.md", summaryTarget), summary(sectionOf))
   })
 
   it("is not written if a table lacks its row", () => {
