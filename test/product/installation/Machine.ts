@@ -45,12 +45,7 @@ export class Machine {
   start(cluster: ReadonlyArray<Machine>, executable?: string): void {
     this.recorder.begin()
     this.recorder.pause()
-    const environment = {
-      ...this.recorder.environment,
-      EMQTTD_NODE__WORKERS: `${this.members.length}`,
-      // A machine takes longer to boot than the default wait of 30 s. Its clients would then get new sessions.
-      EMQTTD_CLUSTER__WAIT_AFTER_CRASH: "true"
-    }
+    const environment = { ...this.recorder.environment, EMQTTD_NODE__WORKERS: `${this.members.length}` }
     this.node.start(
       { environment, within: withBunDefaults, ...executable === undefined ? {} : { executable } },
       cluster.map(({ node }) => node),

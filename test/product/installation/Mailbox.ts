@@ -27,7 +27,8 @@ export class Mailbox {
     this.expected.push(...alerts)
   }
 
-  /** Waits until mails have told the begin of each expected alert, with its subject. A busy channel sends one in 7 minutes. */
+  /** Waits until mails have told the begin of each expected alert, with its subject. A busy channel sends one in 7
+   * minutes, and first pays back up to five critical ones. */
   untilAllTold(): Promise<void> {
     const isTold = ({ kind, subject, title }: AlertRow) =>
       this.mails.flatMap((mail) => mail.split("\n\n")).some((section) =>
@@ -37,6 +38,6 @@ export class Mailbox {
       )
     const untold = () =>
       this.expected.filter((alert) => !isTold(alert)).map(({ subject, title }) => `${title}: ${subject}`)
-    return this.diary.until("a mail tells of each alert", untold, { minutes: 15 })
+    return this.diary.until("a mail tells of each alert", untold, { minutes: 45 })
   }
 }

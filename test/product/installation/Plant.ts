@@ -1,6 +1,7 @@
 // The devices of the operator and of each tenant, and their traffic. All tenants have the same client IDs and topics.
 // Each device sends eight messages a second to the devices of its tenant, and fewer if acknowledgements are late.
 import { randomBytes } from "node:crypto"
+import { assert } from "vitest"
 import { Relay } from "../../support/Relay.ts"
 import { type Client, type ClientOptions, MqttJs, Paho } from "./clients.ts"
 import type { Cluster } from "./Cluster.ts"
@@ -127,6 +128,23 @@ export class Plant {
     }, { minutes: 10, pauseMillis: 250 })
   }
 
+  /** Returns whether a client got a new session, as it does if the outage of its node lasts for over 30 s. */
+  async through(outage: () => Promise<void>): Promise<boolean> {
+    const from = this.messages.length
+    await this.served()
+    assert.isEmpty(this.withoutSession, "these clients have lost their session")
+    await outage()
+    const names = this.withoutSession
+    const replaced = names.map((name) => this.device(name))
+    for (const { client } of replaced) Object.assign(client, { sessionsLost: 0 })
+    for (const message of this.messages.slice(from)) {
+      const isOfReplaced = replaced.some(({ id, tenant }) => id === message.publisher && tenant === message.tenant)
+      message.mayRepeatFor = isOfReplaced ? this.receivers.map(({ name }) => name) : names
+    }
+    if (names.length > 0) this.diary.step(`these clients got a new session: ${names.join(", ")}`)
+    return names.length > 0
+  }
+
   /** The next 800 messages have 40 kB each. */
   sendPictures(): void {
     this.largeUntil = this.messages.length + 800
@@ -143,6 +161,12 @@ export class Plant {
   /** A device that keeps losing its connection raises the alert `client_loop`. */
   endRoaming(): void {
     for (const client of this.roaming.splice(0)) client.wake()
+  }
+
+  packetsOf(payload: string): ReadonlyArray<string> {
+    return this.devices.flatMap(({ client, name }) =>
+      client instanceof MqttJs ? client.exchanges.of(payload).map((line) => `${line} at ${name}`) : []
+    ).sort()
   }
 
   get withoutSession(): ReadonlyArray<string> {

@@ -1,8 +1,10 @@
-// The client libraries of the plant behind one interface. Each keeps a persistent session, and reconnects by itself.
+// The client libraries of the plant behind one interface. Each keeps a persistent session, reconnects by itself, and
+// subscribes again if its session is gone.
 import mqtt, { type MqttClient } from "mqtt"
 import * as fs from "node:fs"
 import { Library, type Variant } from "../libraries/Library.ts"
 import type { Message } from "./count.ts"
+import { Exchanges } from "./Exchanges.ts"
 
 export interface Password {
   readonly username: string
@@ -47,6 +49,7 @@ export class MqttJs implements Client {
   /** How often it got session present 0 after its first connection. */
   sessionsLost = -1
   isAsleep = false
+  readonly exchanges: Exchanges
   private readonly client: MqttClient
 
   constructor(version: 4 | 5, filter: string, { id, login, note, port }: ClientOptions) {
@@ -63,6 +66,7 @@ export class MqttJs implements Client {
       reconnectOnConnackError: true,
       ...version === 5 ? { properties: { sessionExpiryInterval: 86_400 } } : {}
     })
+    this.exchanges = new Exchanges(client)
     client.on("reconnect", () => Object.assign(client.options, credentials()))
     client.on("message", (_, payload) => this.received.push(payload.toString()))
     client.on("error", (error) => note(`has an error: ${error.message}`))
@@ -70,6 +74,7 @@ export class MqttJs implements Client {
     client.on("connect", ({ sessionPresent }) => {
       note(`has CONNACK, session present ${sessionPresent}`)
       if (!sessionPresent || this.sessionsLost < 0) this.sessionsLost++
+      if (!sessionPresent && this.sessionsLost > 0) this.beginAnew(filter)
     })
     this.ready = client.subscribeAsync(filter, { qos: this.qos })
   }
@@ -107,6 +112,14 @@ export class MqttJs implements Client {
     this.client.end(true)
     return Promise.resolve()
   }
+
+  /** MQTT.js hands a QoS 2 message over at its PUBREL, which a new session never sends. */
+  private beginAnew(filter: string): void {
+    const { _inflights: unreleased } = this.client.incomingStore
+    for (const { payload } of unreleased.values()) this.received.push(payload.toString())
+    unreleased.clear()
+    this.client.subscribe(filter, { qos: this.qos })
+  }
 }
 
 /** It subscribes to the topic that has its ID. It uses QoS 1, as the manual advises: Paho can repeat a QoS 2 message. */
@@ -121,7 +134,7 @@ export class Paho implements Client {
     const environment = "ca" in login
       ? { MQTT_CA: login.ca, MQTT_CERTIFICATE: login.cert, MQTT_KEY: login.key }
       : { MQTT_USERNAME: login.username, MQTT_PASSWORD: login.password }
-    this.library = new Library(variant, port, id, this.qos, environment)
+    this.library = new Library(variant, port, id, this.qos, { ...environment, MQTT_RESUBSCRIBES: "1" })
     this.ready = this.library.ready
     this.received = this.library.received
   }

@@ -36,6 +36,14 @@ it("finds a withheld, a changed, a doubled and a foreign message", () => {
   assert.deepStrictEqual(found(["one", "two", "of globex"]), { foreign: ["oven: of globex"] })
 })
 
+it("accepts a doubled message only for the receivers that it may repeat for", () => {
+  const receivers = ["oven", "lab"].map((name) =>
+    ({ name, tenant: "", qos: 2, payloads: ["one", "one"], wants: () => true, owedFrom: 0 }) as const
+  )
+  const { doubled } = count({ messages: [message("one", { mayRepeatFor: ["oven"] })], receivers, losses: [] })
+  assert.deepStrictEqual(doubled, ["lab: one"])
+})
+
 it("accepts a loss only if alerts name its receiver and enough messages", () => {
   assert.deepStrictEqual(found([], [{ subject: "oven", count: 2 }]), {})
   assert.deepStrictEqual(found([], [{ subject: "oven", count: 1 }]), { lost: ["oven: one", "oven: two"] })

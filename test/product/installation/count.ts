@@ -12,6 +12,8 @@ export interface Message {
   readonly payload: string
   readonly qos: 1 | 2
   state: "open" | "acknowledged" | "refused"
+  /** These receivers may get it twice with QoS 2, because they or its publisher got a new session while it was under way. */
+  mayRepeatFor?: ReadonlyArray<string>
 }
 
 export interface Receiver {
@@ -78,7 +80,9 @@ export const count = (
       const message = known.get(payload)
       if (message !== undefined && tenant !== "" && message.tenant !== tenant) foreign.push(`${name}: ${payload}`)
       else if (message === undefined || !wants(message)) stray.push(`${name}: ${payload}`)
-      else if (seen.has(payload) && qos === 2 && message.qos === 2) doubled.push(`${name}: ${payload}`)
+      else if (seen.has(payload) && qos === 2 && message.qos === 2 && !message.mayRepeatFor?.includes(name)) {
+        doubled.push(`${name}: ${payload}`)
+      }
       seen.add(payload)
     }
   }

@@ -11,30 +11,38 @@ export const recovered = async ({ cluster, people, plant }: Installation): Promi
   await people.logIn(tenants["acme"]!.map(({ id }) => id))
 }
 
-export const cutPower = async (site: Installation, machines: ReadonlyArray<Machine>, pauseMillis: number) => {
-  const { cluster, diary, random } = site
-  diary.step(`the power fails at ${machines.map(({ name }) => name).join(", ")}`)
-  await Machine.cutPower(machines, random)
-  if (machines.length < cluster.machines.length) {
-    await cluster.untilAlert("the dead node", ({ kind }) => kind === "member_down")
-  }
-  await delay(pauseMillis)
-  diary.step("the power is back")
-  await recovered(site)
+/** The operator must hear of it if a client has got a new session. */
+const outage = async ({ cluster, mailbox, plant }: Installation, run: () => Promise<void>): Promise<void> => {
+  if (!await plant.through(run)) return
+  mailbox.expect(await cluster.untilAlert("the new sessions", ({ kind }) => kind === "session_replaced"))
 }
 
+export const cutPower = (site: Installation, machines: ReadonlyArray<Machine>, pauseMillis: number) =>
+  outage(site, async () => {
+    const { cluster, diary, random } = site
+    diary.step(`the power fails at ${machines.map(({ name }) => name).join(", ")}`)
+    await Machine.cutPower(machines, random)
+    if (machines.length < cluster.machines.length) {
+      await cluster.untilAlert("the dead node", ({ kind }) => kind === "member_down")
+    }
+    await delay(pauseMillis)
+    diary.step("the power is back")
+    await recovered(site)
+  })
+
 /** The machine is installed anew, with its name and an empty disk. */
-export const loseDisk = async (site: Installation, machine: Machine): Promise<void> => {
-  const { cluster, diary } = site
-  await cluster.replicated()
-  diary.step(`${machine.name} loses its disk`)
-  await machine.loseDisk()
-  const deleteOldBackups = site.backups.ofLostDisk(machine)
-  await cluster.untilAlert("the dead node", ({ kind }) => kind === "member_down")
-  diary.step(`${machine.name} returns with an empty disk`)
-  await recovered(site)
-  deleteOldBackups()
-}
+export const loseDisk = (site: Installation, machine: Machine) =>
+  outage(site, async () => {
+    const { cluster, diary } = site
+    await cluster.replicated()
+    diary.step(`${machine.name} loses its disk`)
+    await machine.loseDisk()
+    const deleteOldBackups = site.backups.ofLostDisk(machine)
+    await cluster.untilAlert("the dead node", ({ kind }) => kind === "member_down")
+    diary.step(`${machine.name} returns with an empty disk`)
+    await recovered(site)
+    deleteOldBackups()
+  })
 
 export const fillDisk = async (site: Installation, { disk, members, name }: Machine, pauseMillis: number) => {
   const { cluster, diary, mailbox } = site

@@ -37,7 +37,8 @@ const eventsOfRound = (site: Installation, round: number): ReadonlyArray<() => P
     () => unplugDevice(site, ["press (tenant acme)", "press", "press (tenant globex)"][round % 3]!),
     () => credentials.rotateClientCa(() => cutPower(site, [machine(2)], pauseMillis)),
     async () => fillDisk(site, await cluster.machineOf("archive"), pauseMillis),
-    () => cutPower(site, [machine(0)], pauseMillis),
+    // It outlasts the 30 s for which clients wait for their sessions.
+    async () => cutPower(site, [await cluster.machineOf("backend")], Math.max(pauseMillis, 40_000)),
     () => emptyBattery(site, gateway.sensors[(round + 1) % 3]!),
     () => fillDisk(site, machine(2), pauseMillis),
     () => credentials.rotateServerCa(() => cutPower(site, machines, pauseMillis))
@@ -67,7 +68,7 @@ const play = async (site: Installation): Promise<void> => {
   assert.deepStrictEqual(site.cluster.crashes, [])
 }
 
-const options = { ...onlyIf(process.env["TEST_PART"] === "installation"), timeout: (minutes + 22) * 60_000 }
+const options = { ...onlyIf(process.env["TEST_PART"] === "installation"), timeout: (minutes + 60) * 60_000 }
 
 it(`seed ${seed}: each acknowledged message arrives, or a mail names its loss`, options, async ({ onTestFinished }) => {
   const withoutMount = canMount ? undefined : "the small disks need the right to mount"

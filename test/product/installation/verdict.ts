@@ -4,7 +4,8 @@ import type { AlertRow } from "../../../src/metrics/AlertRow.ts"
 import { count, droppedCopies, type Findings, missingAt, toldFor } from "./count.ts"
 import type { Installation } from "./Installation.ts"
 
-const isLoss = ({ kind, needs_acknowledgement }: AlertRow) => needs_acknowledgement || kind === "message_missed"
+const isLoss = ({ kind, needs_acknowledgement }: AlertRow) =>
+  (needs_acknowledgement && kind !== "session_replaced") || kind === "message_missed"
 const textOf = ({ kind, message, node, subject }: AlertRow) => `${kind} of ${subject} on ${node}: ${message}`
 
 const summaryOf = (findings: Findings): ReadonlyArray<string> =>
@@ -12,7 +13,7 @@ const summaryOf = (findings: Findings): ReadonlyArray<string> =>
     `${all.length} ${kind}, such as ${all.slice(0, 3).map((one: string) => one.slice(0, 80)).join("; ")}`
   )
 
-/** Each acknowledged message has arrived, or a mail has named its loss. */
+/** Each acknowledged message has arrived, or an alert has named its loss. Its mail may still wait. */
 export const countMessages = async ({ cluster, diary, mailbox, plant }: Installation): Promise<void> => {
   diary.step("the messages are counted")
   const { messages, receivers } = plant
@@ -21,19 +22,25 @@ export const countMessages = async ({ cluster, diary, mailbox, plant }: Installa
   // Only MQTT.js has QoS 2, and says which of its messages were refused.
   const open = () => messages.slice(0, until).filter(({ qos, state }) => qos === 2 && state === "open")
   await diary.until("each publish has its response", () => open().map(({ payload }) => payload.slice(0, 80)))
-  const losses = (await cluster.alerts()).filter(isLoss)
+  const alerts = await cluster.alerts()
+  const losses = alerts.filter(isLoss)
   for (const loss of losses) diary.step(textOf(loss))
   mailbox.expect(...losses)
   const findings = (counted = receivers) => count({ messages, until, receivers: counted, losses })
   await diary.until("the count is right", () => summaryOf(findings()), { minutes: 2, pauseMillis: 5_000 })
+    .finally(() => {
+      for (const found of Object.values(findings()).flatMap((all) => all.slice(0, 10))) {
+        diary.note(
+          [`PACKETS ${found.slice(0, 80)}`, ...plant.packetsOf(found.slice(found.indexOf(": ") + 2))].join("\n")
+        )
+      }
+    })
   assert.deepStrictEqual(plant.withoutSession, [], "these clients have lost their session")
-
-  await mailbox.untilAllTold()
 
   const owed = messages.slice(0, until)
   const acknowledged = owed.filter(({ state }) => state === "acknowledged")
   const lost = receivers.reduce((sum, receiver) => sum + missingAt(receiver, owed).length, 0)
-  diary.step(`${acknowledged.length} of ${until} messages were acknowledged. ${lost} are lost, and named by mail`)
+  diary.step(`${acknowledged.length} of ${until} messages were acknowledged. ${lost} are lost, and named by alerts`)
   const backend = receivers.find(({ name }) => name === "backend")!
   for (const loser of receivers.filter(({ name }) => losses.some(({ subject }) => subject === name))) {
     const told = toldFor(loser, losses)
@@ -52,7 +59,7 @@ export const countMessages = async ({ cluster, diary, mailbox, plant }: Installa
     const cheated = { ...receiver, payloads: receiver.payloads.filter((payload) => payload !== withheld) }
     assert.deepStrictEqual(findings([cheated]).lost, [`${receiver.name}: ${withheld}`], "a withheld message counts")
   }
-  for (const { count, id } of losses.filter((loss) => loss.needs_acknowledgement)) {
+  for (const { count, id } of alerts.filter((alert) => alert.needs_acknowledgement)) {
     await cluster.ctl(["alerts", "acknowledge", `${id}:${count}`])
   }
 }

@@ -32,6 +32,11 @@ func paho3(address *url.URL, name string, qos byte) publish {
 		SetUsername(os.Getenv("MQTT_USERNAME")).
 		SetPassword(os.Getenv("MQTT_PASSWORD")).
 		SetCleanSession(false).
+		SetOnConnectHandler(func(client mqtt.Client) {
+			if os.Getenv("MQTT_RESUBSCRIBES") != "" {
+				client.Subscribe(name, qos, nil)
+			}
+		}).
 		SetDefaultPublishHandler(func(_ mqtt.Client, message mqtt.Message) {
 			fmt.Printf("received %s\n", message.Payload())
 		}))
