@@ -73,9 +73,13 @@ export const accountNameError = (name: string): string | undefined => {
   return isDotName(name) ? `the name of an account cannot be "." or ".."` : undefined
 }
 
+export const minPasswordLength = 8
+
 export const accountPasswordError = (password: string): string | undefined => {
   if (Buffer.byteLength(password) > 1_024) return "a password has at most 1,024 bytes"
-  return Array.from(password).length < 8 ? "the password of an account has at least 8 characters" : undefined
+  return Array.from(password).length < minPasswordLength
+    ? `the password of an account has at least ${minPasswordLength} characters`
+    : undefined
 }
 
 /** As OWASP recommends for PBKDF2-SHA256. People log in rarely, so this can be higher than for MQTT users. */

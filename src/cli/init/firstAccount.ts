@@ -1,7 +1,12 @@
 // The account for the dashboard that `emqttd init` makes. It never gets the password of the MQTT user by itself.
 import { Clock, Effect, Result } from "effect"
 import { readFileSync } from "node:fs"
-import { accountNameError, accountPasswordError, hashAccountPassword } from "../../access/accounts/Account.ts"
+import {
+  accountNameError,
+  accountPasswordError,
+  hashAccountPassword,
+  minPasswordLength
+} from "../../access/accounts/Account.ts"
 import { decodeText } from "../../base/platform/decodeText.ts"
 import { askPassword } from "../../base/terminal/askPassword.ts"
 import { ExitCode, exitWith } from "../../base/terminal/Exit.ts"
@@ -35,6 +40,7 @@ const askName = Effect.gen(function* () {
 })
 
 const askValidPassword = Effect.fnUntraced(function* (name: string) {
+  printNotice(`Choose a password with at least ${minPasswordLength} characters.`)
   for (;;) {
     const password = yield* Effect.catch(askPassword(`the account ${name}`), ({ message }) => badUsage(message))
     const error = accountPasswordError(password)
