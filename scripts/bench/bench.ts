@@ -108,7 +108,7 @@ const takesPart = (scenario: Scenario, broker: Broker): boolean => {
   return broker.takesPart(scenario)
 }
 
-/** What the method of the page does not say. */
+/** Describes the runs of this section. The page states the rest of the method. */
 const method = (): string => {
   const lasting = (least: number, leastWarmup: number) =>
     runsOf(runs, atLeast(seconds, least), atLeast(warmup, leastWarmup))
