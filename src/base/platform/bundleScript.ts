@@ -38,7 +38,7 @@ const withRequire = (source: string): string =>
       `Object.assign(exports, ${names.replace(/([\w$]+) as (\w+)/g, "$2:$1")})`)
 
 /**
- * Sucrase keeps comments and indentation, which are a fifth of the compressed script. This removes the indentation, and
+ * Sucrase keeps comments and indentation, which count towards the first view. This removes the indentation, and
  * the comments that begin a line. So the text of a template literal must not span lines.
  */
 const withoutLayout = (source: string): string => source.replace(/^ *(?:\/\/.*|\/\*\*[^]*?\*\/)$|^ +/gm, "")
