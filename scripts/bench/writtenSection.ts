@@ -20,7 +20,7 @@ export const withSection = (page: string, target: string, text: string): string 
   return `${page.slice(0, from)}\n\n${text}\n\n${page.slice(to)}`
 }
 
-const fileOf = (name: string): string => path.resolve(import.meta.dirname, "../../docs", name)
+export const fileOf = (name: string): string => path.resolve(import.meta.dirname, "../../docs", name)
 
 export const readSection = (name: string, target: string): string => {
   const page = fs.readFileSync(fileOf(name), "utf8")

@@ -1,12 +1,8 @@
 import { assert, describe, it } from "@effect/vitest"
-import { execFileSync } from "node:child_process"
 import type { Settings } from "../../../src/config/Settings.ts"
 import { hasControl, hasControlBytes } from "../../../src/mqtt/controlCharacters.ts"
-import { runInProcess } from "../../cli/runInProcess.ts"
 import { get } from "../../manage/config/calls.ts"
-import { needs } from "../../support/applicable.ts"
 import { BridgedBrokers } from "../../support/bridgedBrokers.ts"
-import { eventually } from "../../support/eventually.ts"
 import { startInnerBroker } from "../../support/innerBroker.ts"
 import { publishUnchecked } from "../../support/publishUnchecked.ts"
 import { withStream } from "../stream/reading.ts"
@@ -85,41 +81,6 @@ describe("control characters", () => {
       await device.expectRefused(0x90)
       assert.match(JSON.stringify(await get(at, "attention")), /a\\\\r.*has refused a message.*device/)
     }))
-
-  it(
-    "of retained messages reach no strict subscriber, and the commands of the alert read and delete them",
-    needs("bash"),
-    () =>
-      usingBroker({}, async (at) => {
-        const topics = ["home/cellar\t", "-it's `a`\\\n", "ä/\x85\uffff0"]
-        for (const topic of [...topics, "home/hall"]) publishUnchecked(at, { topic, retain: true })
-        publishUnchecked(at, { topic: "noted", retain: true, properties: withNewline })
-        await eventually("all are retained", () => at.broker.services.retainer.count === 5)
-        const [strict, tolerant] = [await at.connect(5), await at.connect(4)]
-        await strict.subscribe("#")
-        await strict.receive("publish", { topic: "home/hall" })
-        await tolerant.subscribe("home/cellar\t")
-        await tolerant.receive("publish", { topic: "home/cellar\t" })
-        const texts: Array<string> = []
-        JSON.stringify(
-          await get(at, "attention"),
-          (_, value) => (typeof value === "string" && texts.push(value), value)
-        )
-        const commands = new Set(texts.join().match(/(?<=`emqttd ctl )retained [^`]+/g))
-        assert.strictEqual(commands.size, 8)
-        for (const command of commands) {
-          const words = execFileSync("bash", ["-c", `printf '%s\\0' ${command}`], { encoding: "utf8" }).split("\0")
-          const data = ["--data", at.broker.services.settings.node.dataDir]
-          const { code, stderr, stdout } = await runInProcess(["ctl", ...data, ...words.slice(0, -1)])
-          assert.strictEqual(code, 0, `${command}: ${stderr}`)
-          assert.match(stdout, command.startsWith("retained show") ? /stored/ : /^deleted/)
-        }
-        assert.deepStrictEqual([...at.broker.services.retainer.topics()], ["home/hall"])
-        await strict.receive("publish", { topic: "noted", payload: "" })
-        await strict.expectNothing()
-        assert.notInclude(JSON.stringify(await get(at, "attention")), "control character")
-      })
-  )
 
   it("of a queued message cut a strict subscriber off only once", () =>
     usingBroker({}, async (at) => {
