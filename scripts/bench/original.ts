@@ -51,8 +51,11 @@ const measure = async () => {
       idle.push(spawn(program, ["conn", ...words({ ...options, port: broker.port })], { stdio: "ignore" }))
       await pause(conns / connectsPerSecond * 1000)
     }
-    await pause(10_000)
-    const held = connectionsOf(data) + active
+    let held = 0
+    for (let before = -1; before < held && held < clients; held = connectionsOf(data) + active) {
+      before = held
+      await pause(10_000)
+    }
     const pairs = { pubs: active / 2, subs: active / 2, rate: 20_000, size: 125 }
     const times = { warmup, secs: seconds, drain: 10, "max-secs": 900 }
     const result = await runLoadGenerator(["pubsub", ...words({ ...pairs, ...times })], broker)
