@@ -7,7 +7,7 @@ import { projectRoot } from "../support/brokerCommand.ts"
 
 const textsWithLines = (source: string, lang: "ts" | "tsx"): ReadonlyArray<string> => {
   const found: Array<string> = []
-  const visit = (node: any): void => {
+  const visit = (node) => {
     if (node?.type === "TemplateElement" && node.value.raw.includes("\n")) found.push(node.value.raw)
     else if (typeof node === "object" && node !== null) Object.values(node).forEach(visit)
   }
