@@ -27,7 +27,10 @@ const workers = Number(process.env["WORKERS"] ?? Math.max(2, generators))
 /** New clients in a second. With 0 they come as fast as the broker takes them, and the machine has no time to spare. */
 const rate = Number(process.env["RATE"] ?? (clients > 500_000 ? 1_200 : 1_500))
 const base = process.env["BASE"]
-/** Fifty workers on two slow cores need over a minute until they are idle and have freed the memory of their start. */
+/**
+ * For 30 s after the last worker has joined, each new client costs a connection record on each worker. And fifty
+ * workers on two slow cores need over a minute until they are idle and have freed the memory of their start.
+ */
 const settleMillis = 100_000
 
 const memoryInfo = (name: string): number =>

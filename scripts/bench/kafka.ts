@@ -105,7 +105,7 @@ try {
 const section = [
   `${origin("make bench WHAT=kafka")} ${runsOf(runs, seconds, warmup)}.`,
   `100 publishers send 200 bytes with QoS 1 into 12 partitions of one node of Kafka ${kafkaVersions.newest}. ` +
-  "The figures are messages per CPU second, without Kafka's time: the median, and the range of several runs. " +
+  "The figures are messages per CPU second, without Kafka's time: the median, and its range if there are several runs. " +
   "A run at the fixed rate takes five times as long.",
   "",
   `| load | emqttd, queue on disk | ${peer.title} and a bridge in Go, queue in memory | ratio |`,

@@ -1,4 +1,4 @@
-// On Deno, base/platform/bundleScript.ts removes the indentation of the dashboard's modules, also inside a text.
+// On Deno, base/platform/bundleScript.ts removes the indentation of the dashboard's modules, also in template literals.
 import { assert, it } from "@effect/vitest"
 import * as fs from "node:fs"
 import * as path from "node:path"
