@@ -12,6 +12,13 @@ const isInView = (locator) =>
     one.getBoundingClientRect().top >= 0 && one.getBoundingClientRect().bottom <= innerHeight + 1
   )
 
+const scrollAfterGrowth = async () => {
+  document.body.append(Object.assign(document.createElement("p"), { textContent: "more" }))
+  for (let frame = 0; frame < 2; frame++) await new Promise(requestAnimationFrame)
+  document.body.lastChild.remove()
+  return scrollY
+}
+
 const phone = { viewport: { width: 390, height: 600 }, hasTouch: true, isMobile: true }
 
 withPage("a double click sends once, and a phone shows the outcome and has large targets", { page: phone }, async (
@@ -49,12 +56,21 @@ withPage("a new key is in view and is not discarded unasked, and one step requir
 }, async ({ look, node, ui }) => {
   await ui.open("Listeners")
   await ui.press("Issue certificate")
+  // As on a slow link, the table above the key gets the files of the new CA only after the key has appeared.
+  const keyIsShown = Promise.withResolvers()
+  await ui.page.route("**/dashboard/live", (route) => keyIsShown.promise.then(() => route.continue()))
   await ui.confirm("Issue certificate", { Name: "meter" })
-  assert.isTrue(await isInView(ui.page.getByRole("button", { name: "Download meter.key" })))
+  keyIsShown.resolve()
+  await ui.sees(/^Certificates and keys\s*6$/)
+  await ui.sees("The listener tls lets clients without a certificate in.")
+  const download = ui.page.getByRole("button", { name: "Download meter.key" })
+  await eventually("the key is in view", () => isInView(download))
+  await ui.page.mouse.wheel(0, -10_000)
+  await eventually("the page is at its top", () => ui.page.evaluate("scrollY === 0"))
+  assert.strictEqual(await ui.page.evaluate(scrollAfterGrowth), 0, "the key no longer holds the page")
   await ui.show("overview")
   await ui.sees("Discard the new key?")
   await ui.confirm("Cancel")
-  await ui.sees("The listener tls lets clients without a certificate in.")
   await look("certificate")
   for (const file of ["meter.crt", "meter.key"]) {
     fs.writeFileSync(path.join(node.folder, file), await ui.download(`Download ${file}`))

@@ -15,10 +15,26 @@ export const Badge = ({ children, tone }: { readonly tone: Tone; readonly childr
 export const Alert = ({ of }: { readonly of: string | undefined }) =>
   of === undefined ? null : <Paragraph class="note bad" role="alert" of={of} />
 
-/** Scrolls the outcome of an action into view when it appears. */
+const userEvents = ["keydown", "pointerdown", "wheel"]
+
+/**
+ * Scrolls the outcome of an action into view when it appears. The action's other effects can arrive later and push it
+ * out again, so it stays in view until the user does something.
+ */
 export const InView = ({ children, ...rest }: { readonly class?: string; readonly children?: ComponentChildren }) => {
   const box = useRef<HTMLDivElement>(null)
-  useLayoutEffect(() => box.current?.scrollIntoView({ block: "nearest" }), [])
+  useLayoutEffect(() => {
+    const show = () => box.current?.scrollIntoView({ block: "nearest" })
+    const layout = new ResizeObserver(show)
+    const release = () => {
+      layout.disconnect()
+      for (const type of userEvents) removeEventListener(type, release, true)
+    }
+    show()
+    layout.observe(document.body)
+    for (const type of userEvents) addEventListener(type, release, { capture: true, passive: true })
+    return release
+  }, [])
   return <div ref={box} class={`in-view ${rest.class ?? ""}`}>{children}</div>
 }
 
