@@ -96,7 +96,7 @@ const setUp = (options: Options = {}) => {
     incoming.onPublish(reader)
   }
   const taken = () => written.splice(0)
-  return { ...parts, awaitingPubrel, incoming, link, log, reader, rules, send, steps, taken }
+  return { ...parts, awaitingPubrel, clock: services.scheduler, incoming, link, log, reader, rules, send, steps, taken }
 }
 
 describe("Incoming", () => {
@@ -137,6 +137,22 @@ describe("Incoming", () => {
       send("a", 1, 2)
       assert.deepStrictEqual(steps, [...published])
     }
+  })
+
+  it("[MQTT-4.3.3-2] the time for which a slow store holds PUBCOMP is no pause of a client that repeats without DUP", () => {
+    const earlier = setUp({ durable: true })
+    earlier.send("a", 1, 2)
+    earlier.send("b", 2, 2)
+    const { clock, incoming, journal, send, steps, taken } = setUp({ session: earlier.awaitingPubrel })
+    journal.record()
+    incoming.onPubrel(1)
+    clock.now += 60_000
+    assert.deepStrictEqual(taken(), [])
+    journal.commit()
+    incoming.release()
+    assert.deepStrictEqual(taken(), ["PUBCOMP 1"])
+    send("b", 2, 2)
+    assert.deepStrictEqual(steps, [])
   })
 
   it("an ack waits for the store where something was recorded, and those behind it wait with it", () => {

@@ -580,6 +580,7 @@ export class Incoming implements PublishHandler, RateOwner {
     gate.release((type, packetIdentifier, reasonCode, arrivedAt) => {
       this.write(type, packetIdentifier, reasonCode)
       if (arrivedAt !== 0) this.times.onAck(arrivedAt)
+      if (type !== PacketType.Puback) this.resumption?.onProgress(this.services.scheduler.now)
     }, this.awaitsLease)
     if (gate.isEmpty) this.gate = null
   }

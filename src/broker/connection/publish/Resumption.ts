@@ -46,8 +46,9 @@ export class Resumption {
   }
 
   /**
-   * A repeat or a PUBREL has arrived. Before the first new message, it restarts the time limit: MQTT.js completes each
-   * exchange before it resends the next, so a slow link makes its last repeats late.
+   * A repeat or a PUBREL has arrived, or its held acknowledgement leaves. Before the first new message, this restarts
+   * the time limit: MQTT.js completes each exchange before it resends the next, so a slow link or a slow store makes its
+   * last repeats late.
    */
   onProgress(now: number): void {
     if (this.newMessages === 0) this.endsAt = now + repeatsWithinMillis
