@@ -51,6 +51,7 @@ export class MqttJs implements Client {
   isAsleep = false
   readonly exchanges: Exchanges
   private readonly client: MqttClient
+  private mustSubscribe = false
 
   constructor(version: 4 | 5, filter: string, { id, login, note, port }: ClientOptions) {
     const credentials = () =>
@@ -71,10 +72,15 @@ export class MqttJs implements Client {
     client.on("message", (_, payload) => this.received.push(payload.toString()))
     client.on("error", (error) => note(`has an error: ${error.message}`))
     client.on("close", () => note("is disconnected"))
-    client.on("connect", ({ sessionPresent }) => {
+    // The event `connect` comes only after all resends, and not at all if the connection ends during them.
+    client.on("packetreceive", ({ cmd, reasonCode, returnCode, sessionPresent }) => {
+      if (cmd !== "connack" || (reasonCode ?? returnCode) !== 0) return
       note(`has CONNACK, session present ${sessionPresent}`)
       if (!sessionPresent || this.sessionsLost < 0) this.sessionsLost++
-      if (!sessionPresent && this.sessionsLost > 0) this.beginAnew(filter)
+      if (!sessionPresent && this.sessionsLost > 0) this.beginAnew()
+    })
+    client.on("connect", () => {
+      if (this.mustSubscribe) client.subscribe(filter, { qos: this.qos }, (error) => this.mustSubscribe &&= !!error)
     })
     this.ready = client.subscribeAsync(filter, { qos: this.qos })
   }
@@ -113,12 +119,14 @@ export class MqttJs implements Client {
     return Promise.resolve()
   }
 
-  /** MQTT.js hands a QoS 2 message over at its PUBREL, which a new session never sends. */
-  private beginAnew(filter: string): void {
+  /**
+   * MQTT.js hands a QoS 2 message over at its PUBREL, which a new session never sends. It is about to discard these
+   * messages, although it has acknowledged them with PUBREC.
+   */
+  private beginAnew(): void {
     const { _inflights: unreleased } = this.client.incomingStore
     for (const { payload } of unreleased.values()) this.received.push(payload.toString())
-    unreleased.clear()
-    this.client.subscribe(filter, { qos: this.qos })
+    this.mustSubscribe = true
   }
 }
 
