@@ -37,9 +37,12 @@ export const meetPeers = Effect.fnUntraced(function* (node: ClusteredNode, setti
   const extendStart = Effect.forever(Effect.delay(Effect.sync(yield* OnMigration), extensionMillis))
   yield* Effect.raceAllFirst([until(() => node.gate.closedBecause === undefined), node.whenExpelled, extendStart])
   const unknown = () => [...peers.keys()].filter((name) => !routes.knows(name))
-  yield* untilNone(() => unknown().length, routesMillis)
+  const awaitRoutes = () => untilNone(() => unknown().length, routesMillis)
+  const hadAll = yield* awaitRoutes()
   // The replica of a small store is made in a moment. The first acknowledgements then have two copies too.
   yield* Effect.timeoutOption(until(() => node.storeReplicas?.isPending !== true), replicaMillis)
+  // A peer may have linked meanwhile.
+  if (hadAll) yield* awaitRoutes()
   for (const name of unknown()) {
     routes.expect(name)
     log.warning(
