@@ -99,10 +99,17 @@ describe.skipIf(missingPostgres !== undefined)(`store move ${missingPostgres ?? 
     await node.succeeds("store", "move", "--workers", "2")
     await node.stop("SIGKILL")
     await eventually("the workers have ended", async () => (await node.run("ctl", "status")).code === 69)
+    // The second worker cannot create its schema, so the move is unfinished even if a kill comes late.
+    database.query(
+      "CREATE FUNCTION hinder() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN " +
+        "IF EXISTS (SELECT FROM pg_namespace WHERE nspname LIKE '%emqttd\\_2%') THEN RAISE disk_full; END IF; END $$; " +
+        "CREATE EVENT TRIGGER hinder ON ddl_command_end EXECUTE FUNCTION hinder()"
+    )
     for (const moment of [/store: copying/, /store: copied/]) {
       await node.launch(2).told(moment)
       await node.stop("SIGKILL")
     }
+    database.query("DROP FUNCTION hinder CASCADE")
     // The database is full in the middle of a copy.
     const schema = schemasIn(database).split(" ").find((one) => one.includes("emqttd_1"))
     database.query(
