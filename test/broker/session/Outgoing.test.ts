@@ -107,6 +107,17 @@ describe("Outgoing: the window", () => {
     assert.lengthOf(client.turn(), 32)
   })
 
+  it.each([87, 110, 175])("it grows on a long link whose TCP segments arrive %i ms apart", (gapMillis) => {
+    const client = receivingClient({ version: 4 })
+    for (let index = 0; index < 200; index++) client.deliver("a", 1)
+    const got = client.turn().flatMap(({ messageId = 0 }, index) => {
+      client.setTime(600 + Math.floor(index / 11) * gapMillis)
+      client.acknowledge("puback", messageId)
+      return client.turn()
+    })
+    assert.lengthOf(got, 128)
+  })
+
   it.each([
     ["a device that reads slowly", {}, 20, 1_000, 32],
     ["a device that pauses after each message", {}, 500, 0, 32],
