@@ -221,7 +221,7 @@ const measure = async (executable: string) => {
     const rows = new Map(Object.entries({
       "clients held": `${held.toLocaleString("en")}${held < clients ? ", then the memory ran low" : ""}`,
       "time until all have subscribed": `${(await served).toFixed(0)} s`,
-      "refused attempts; lost connections": `${total("retries")}; ${total("conn_lost")}`,
+      "failed attempts; lost connections": `${total("retries")}; ${total("conn_lost")}`,
       "CPU time of the broker for each client": `${micros.toFixed(0)} µs`,
       "CPU time of an idle worker in a second": `${
         ((idle.seconds - resting.seconds) / 5 / workers * 1000).toFixed(1)
