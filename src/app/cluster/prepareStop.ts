@@ -5,6 +5,9 @@ import type { Sessions } from "../../broker/session/Sessions.ts"
 import type { RestoredNode } from "../../manage/cluster/ClusteredNode.ts"
 import { handOverBridges } from "./bridgesOfCluster.ts"
 
+/** The last moves may stall for this time, in ms. */
+const lastMovesMillis = 1_000
+
 export const prepareStop = (node: RestoredNode, sessions: Sessions): Effect.Effect<void> => {
   const { cluster, lifecycle, links, reconciler, takeover } = node
   const { log, settings } = sessions.services
@@ -31,7 +34,12 @@ export const prepareStop = (node: RestoredNode, sessions: Sessions): Effect.Effe
   })
   const drained = Effect.all([bridgesGone, clientsGone, reconciler.backup.publishNow], { concurrency: "unbounded" })
   const willsGone = reconciler.backup.handOver(staying)
-  return Effect.all([drained, willsGone], { discard: true })
+  // A client that was offline can ask for its session at any moment. An interrupted move would reorder its messages.
+  const movesDone = Effect.suspend(() => {
+    takeover.keepsSessions = true
+    return untilNone(() => takeover.departures.underWay, Math.min(maxMillis, lastMovesMillis))
+  })
+  return Effect.all([drained, willsGone, movesDone], { discard: true })
 }
 
 const idOf = ({ clientId }: { readonly clientId: string }): string => clientId

@@ -77,6 +77,10 @@ export class Departures {
     return [...this.moves.all].filter((move) => move.phase !== "lingering" || !this.awaitsOnlyAbsent(move)).length
   }
 
+  get underWay(): number {
+    return [...this.moves.all].filter(isUnderWay).length
+  }
+
   get relaying(): number {
     return [...this.moves.all].filter(({ relaysUntil }) => relaysUntil > 0).length
   }

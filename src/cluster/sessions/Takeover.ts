@@ -72,6 +72,8 @@ export class Takeover implements BusPart {
   private leaving: HandOver | null = null
   /** True while this node leaves the cluster. Its copies of sessions cannot wait for absent members. */
   hasHandedOver = false
+  /** True in the last moments before a stop, which would interrupt a move. Orders for sessions then wait. */
+  keepsSessions = false
   /** Tasks that wait for a turn of the cluster, in their order. None is lost if the mailbox is full. */
   private waiting: Array<() => void> = []
   private posted = false
@@ -99,7 +101,7 @@ export class Takeover implements BusPart {
       absent: () => this.hasHandedOver ? nobody : options.reconciler.absences.absent,
       isBlocked: (clientId, wanted) =>
         this.ownership.blocks(clientId, wanted) || this.mustResync(clientId) ||
-        (wanted !== Wanted.End && options.sessions.transfers.isStaging(clientId)) ||
+        (wanted !== Wanted.End && (this.keepsSessions || options.sessions.transfers.isStaging(clientId))) ||
         (wanted === Wanted.State && isPinned(options, clientId))
     })
     this.remote = this.ownership = makeOwnership(this)

@@ -26,7 +26,7 @@ import { raisedBeside } from "../../../metrics/generalAlerts.ts"
 import { type Engine, type StoreFailure, storeFailure } from "../../../store/Engine.ts"
 import type { Journal } from "../../../store/Journal.ts"
 import { awaitBatch } from "../../../store/whenCommitted.ts"
-import { Broker } from "../../Broker.ts"
+import { Broker, type StartOptions } from "../../Broker.ts"
 import { AdoptedAt } from "../../store/StoredClock.ts"
 import { recoveryFolder } from "./recoveryFolder.ts"
 
@@ -81,17 +81,22 @@ export const runRecoveryBroker = Effect.fnUntraced(function* (
   yield* host.nodeSettings.applyLatest()
   const settings = recoverySettings(host, hostNode.membership, name)
   yield* recoveryFolder(settings.node.dataDir)
-  const broker = yield* Broker.start(settings, Effect.succeed(store.engine)).pipe(
-    Effect.provideService(RecoveryDetails, store.details),
-    Effect.provideService(RecoveryHost, hostNode),
-    Effect.provideService(AdoptedAt, hostNode.clocks.timeOf(name, store.details.replacedEpoch) ?? 0),
-    Effect.annotateLogs({ stand_in_for: name })
-  )
-  yield* Effect.addFinalizer(() => Effect.sync(() => passOnLosses(broker, host)))
-  const sessions = broker.sessions.clientCount
-  const crashed = Effect.mapError(broker.run, () => storeFailure("other", "the recovery broker has crashed"))
-  yield* Effect.onError(Effect.raceFirst(emptyStore(broker, hostNode, store), crashed), () => broker.shutdown)
-  return sessions
+  // A waiting client asks for its session as soon as the first link is up, which is before the start has ended.
+  let shutdown = Effect.void
+  const options: StartOptions = { offerShutdown: (offered) => shutdown = offered }
+  return yield* Effect.gen(function* () {
+    const broker = yield* Broker.start(settings, Effect.succeed(store.engine), options).pipe(
+      Effect.provideService(RecoveryDetails, store.details),
+      Effect.provideService(RecoveryHost, hostNode),
+      Effect.provideService(AdoptedAt, hostNode.clocks.timeOf(name, store.details.replacedEpoch) ?? 0),
+      Effect.annotateLogs({ stand_in_for: name })
+    )
+    yield* Effect.addFinalizer(() => Effect.sync(() => passOnLosses(broker, host)))
+    const sessions = broker.sessions.clientCount
+    const crashed = Effect.mapError(broker.run, () => storeFailure("other", "the recovery broker has crashed"))
+    yield* Effect.raceFirst(emptyStore(broker, hostNode, store), crashed)
+    return sessions
+  }).pipe(Effect.onError(() => shutdown))
 }, Effect.scoped)
 
 /** The alerts of a recovery broker end with it. */
