@@ -96,6 +96,13 @@ ${tables}`
     return this.log.split("\n").filter((line) => isWanted(line) && !line.includes("stand_in_for=")).length
   }
 
+  /** The times at which a recovery broker of 0.5.0 was ended, which interrupts its moves. On the monotonic clock. */
+  get formerGiveBacks(): ReadonlyArray<number> {
+    return this.processes.filter(({ stderr }) => stderr.includes("emqttd 0.5.0 is ready"))
+      .flatMap(({ stderr }) => [...stderr.matchAll(/^ts=(\S+) .*the recovery broker gives the store back/gm)])
+      .map(([, time]) => Date.parse(time) - performance.timeOrigin)
+  }
+
   hasLinkTo({ name }: Service): boolean {
     return this.count("cluster: link up", `node=${name}@`) > this.count("cluster: link down", `node=${name}@`)
   }

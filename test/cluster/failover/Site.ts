@@ -211,7 +211,7 @@ export class Site {
 
   get summary(): string {
     const acknowledged = this.fleet.sent.filter(({ isAcknowledged }) => isAcknowledged).length
-    const excused = this.fleet.receivers(this.failures).filter(({ keepsOrder }) => !keepsOrder).length
+    const excused = this.fleet.receivers(this.interruptions).filter(({ keepsOrder }) => !keepsOrder).length
     const counts = `${acknowledged} messages acknowledged, ${excused} receivers without a promise of order`
     return [...this.notes, counts].join(", ")
   }
@@ -239,6 +239,10 @@ export class Site {
     fs.rmSync(this.directory, { recursive: true, force: true })
   }
 
+  private get interruptions(): ReadonlyArray<number> {
+    return [...this.failures, ...this.nodes.flatMap(({ formerGiveBacks }) => formerGiveBacks)]
+  }
+
   private start(node: Service, setup: Setup): void {
     this.tell(`STEP ${node.name} starts`)
     node.start(setup, this.nodes, this.tables)
@@ -253,7 +257,7 @@ export class Site {
     const sink = { wants: () => true, qos: 1 } as const
     const files = this.outside.written(this.nodes.map(({ data }) => data))
     return verify(this.fleet.sent, this.fleet.early, [
-      ...this.fleet.receivers(this.failures)
+      ...this.fleet.receivers(this.interruptions)
         .map((one) => this.wasBridgeCut && one.name === "at-peer" ? { ...one, keepsOrder: false } : one),
       { ...sink, name: "web service", payloads: this.outside.posted, keepsOrder: true },
       { ...sink, name: "files", payloads: files, keepsOrder: false }
