@@ -110,6 +110,8 @@ describe("a cluster of the last release", { ...onlyIf(former !== undefined), tim
       })
     await connect(a)
     assert.isTrue((await connect(b, { username: "ann", password })).connack.sessionPresent)
+    // Until then, the old node judges a CONNECT by its copy, which has no user.
+    await shows(a, /^sessions +0 on this node, 0 moving/m)
     const client = await connect(a, { username: "ann", password })
     await succeeds(b, "users", "delete", "ann")
     await client.expectRefused(0x98)
