@@ -15,7 +15,7 @@ import { Moves, type MovesOptions } from "./Moves.ts"
 import { noRoutes, writeRoom } from "./orderFrames.ts"
 import { pinAfterSlowMove } from "./pinAfterSlowMove.ts"
 import type { SessionPart } from "./sessionFrames.ts"
-import { asksForRoom, roomMillis } from "./SessionSender.ts"
+import { asksForRoom, roomMillis, RoundSummary } from "./SessionSender.ts"
 import type { ArrivalAction, Move, MoveName } from "./step.ts"
 
 /** After the late messages have arrived, this node waits this long for peers that have not confirmed, in ms. */
@@ -33,6 +33,8 @@ interface Arrival extends Move {
   head: SessionPart["head"]
   subscriptions: Array<SessionHead["subscriptions"][number]>
   deliveries: Array<StoredDelivery>
+  /** Null until the head has arrived. */
+  firstRound: RoundSummary | null
   isComplete: boolean
   /** When a CONNECT has ordered the session. Undefined: no client has asked for it. */
   orderedAt: number | undefined
@@ -118,7 +120,9 @@ export class Arrivals {
       move.head = head
       move.subscriptions = []
       move.deliveries = []
+      move.firstRound = new RoundSummary(head)
     }
+    move.firstRound?.add(deliveries)
     for (const subscription of subscriptions) move.subscriptions.push(subscription)
     for (const delivery of deliveries) move.deliveries.push(delivery)
     if (none) move.head = null
@@ -222,6 +226,7 @@ export class Arrivals {
       head: null,
       subscriptions: [],
       deliveries: [],
+      firstRound: null,
       isComplete: false,
       orderedAt: undefined,
       remainder: undefined,
@@ -364,7 +369,7 @@ export class Arrivals {
       move.awaited.add(peer)
       signal(FrameKind.Barrier, { clientId, peer, token }, from)
     }
-    afterMessages(from, () => signal(FrameKind.SessionTaken, move, "", routes))
+    afterMessages(from, () => signal(FrameKind.SessionTaken, move, move.firstRound?.text, routes))
   }
 
   /** The former holder has to take its session back. */

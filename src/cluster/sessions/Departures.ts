@@ -146,10 +146,13 @@ export class Departures {
     }
   }
 
-  /** The other node has written all sent data to disk. Its response to late messages has no routes. */
-  taken(clientId: string, token: number, routes: SetVersion): void {
+  /**
+   * The other node has written all sent data to disk. Its response to late messages has no routes, and no summary of
+   * the first round. A node of 0.5.0 never sends a summary.
+   */
+  taken(clientId: string, token: number, routes: SetVersion, summary = ""): void {
     for (const move of this.of(clientId, token)) {
-      if (move.sender?.isDone !== true) continue
+      if (move.sender?.isDone !== true || (summary !== "" && summary !== move.sender.firstRound.text)) continue
       if (move.phase === "sending") move.routes = routes
       const event = routes.epoch === 0 ? "late stored" : "stored"
       const ownership = this.options.ownership()

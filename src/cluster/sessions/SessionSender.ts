@@ -3,6 +3,7 @@
 // the round of the late messages, and the other node asks for each of its pages. Owned by a move in Departures.ts.
 // Invariant: the head goes first, and each round of pages ends with one frame that is marked as the last.
 import { invariant } from "../../base/std/invariant.ts"
+import type { SessionHead } from "../../broker/session/move/RemoteSessions.ts"
 import type { SessionReadout } from "../../broker/session/move/SessionReadout.ts"
 import type { QueueRemainder } from "../../broker/session/move/TakenDeliveries.ts"
 import { kindOf } from "../../config/sessionIds.ts"
@@ -29,9 +30,33 @@ export const roomMillis = 30_000
 export const asksForRoom = ({ deliveries, head, last, page, subscriptions }: SessionPart): boolean =>
   head === null && !last && page === undefined && subscriptions.length + deliveries.length === 0
 
+/**
+ * Sums up the first round of a move. The other node names this in its confirmation. A node that has given a move up
+ * sends its copy again with the same token, and a delayed confirmation of the first attempt covers fewer messages.
+ */
+export class RoundSummary {
+  private readonly isDonor: boolean
+  private count = 0
+  private lastSequence = 0
+
+  constructor({ row }: Pick<SessionHead, "row">) {
+    this.isDonor = row.outdated === true
+  }
+
+  add(deliveries: ReadonlyArray<StoredDelivery>): void {
+    this.count += deliveries.length
+    this.lastSequence = deliveries.at(-1)?.sequence ?? this.lastSequence
+  }
+
+  get text(): string {
+    return `${Number(this.isDonor)} ${this.count} ${this.lastSequence}`
+  }
+}
+
 export class SessionSender {
   /** True when the last frame of the round has been sent. */
   isDone = false
+  readonly firstRound: RoundSummary
   private readonly options: MovesOptions
   private readonly move: Move
   private readonly readout: SessionReadout
@@ -54,6 +79,7 @@ export class SessionSender {
     this.options = options
     this.move = move
     this.readout = readout
+    this.firstRound = new RoundSummary(readout.head)
     this.onProgress = onProgress
     this.askedAt = options.now()
   }
@@ -153,6 +179,7 @@ export class SessionSender {
   private begin(content: Partial<SessionPart>): void {
     invariant(this.part === null, "the parts of a session are sent one after the other")
     this.part = this.partOf(content)
+    if (!this.isLate) this.firstRound.add(this.part.deliveries)
     this.at = 0
     this.goOn()
   }

@@ -284,7 +284,7 @@ export class Takeover implements BusPart {
     const { clientId, node: from, routes, token } = readSignal(bytes)
     switch (kind) {
       case FrameKind.SessionTaken:
-        return this.departures.taken(clientId, token, routes)
+        return this.departures.taken(clientId, token, routes, from)
       case FrameKind.LateRefused:
         return this.departures.refused(clientId, token)
       case FrameKind.AskBarrier: {

@@ -63,6 +63,42 @@ const breakMove = async (stage: Stage, isStored: boolean): Promise<Client> => {
 const plain = (stage: Stage): Client => Object.assign(stage.client(), { terms: { cleanStart: true, isDurable: false } })
 
 export const indexScenarios: Record<string, (stage: Stage) => Promise<void>> = {
+  "DONATE: the delayed confirmation of a move does not count for the donation after it": async (stage) => {
+    const { a, b, world } = stage
+    const client = await sleeper(stage, a, "sub0", "data")
+    const { links, takeover } = b.broker.clusteredNode
+    const send = links.send.bind(links)
+    const held = new Map([FrameKind.Messages, FrameKind.SessionTaken].map((kind) => [kind, []]))
+    links.send = (peer, kind, body) =>
+      peer === a.name && held.has(kind) ? held.get(kind).push(Buffer.from(body)) > 0 : send(peer, kind, body)
+    const release = (kind: number) => {
+      const bodies = held.get(kind)
+      held.delete(kind)
+      world.after(0, () => bodies.forEach((body) => send(a.name, kind, body)), b.process)
+    }
+    await publish(stage, b, "late")
+    // So b waits longer for the late messages than a waits for the confirmation.
+    b.disk.slowness = 3_000
+    await stage.visit(client, b, 1_000)
+    b.disk.slowness = 0
+    release(FrameKind.Messages)
+    for (let steps = 0; takeover.arrivals.size < 2; steps++) {
+      assert.ok(steps < 150, "the donation waits behind the move")
+      await world.advance(100)
+    }
+    await world.advance(100)
+    assert.equal(held.get(FrameKind.SessionTaken).length, 1)
+    b.disk.slowness = 60_000
+    release(FrameKind.SessionTaken)
+    await world.advance(1_000)
+    b.kill()
+    b.disk.slowness = 0
+    b.start()
+    await world.advance(5_000)
+    await stage.visit(client, b, 5_000)
+    assert.deepEqual([receivedBy(client), sizesOf(stage)], [["late"], [0, 1, 0]])
+  },
+
   "PAUSE: short pauses refuse no client that hops, and leave one of many connections": async (stage) => {
     const { machines, world } = stage
     for (const machine of machines) stage.starve(machine, 400)

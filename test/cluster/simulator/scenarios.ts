@@ -484,6 +484,7 @@ const silencingHolders = [
   "STORE: a peer keeps messages for a dead node",
   "a status does not outlive a node that is lost before",
   "a silent backup node delays only",
+  "DONATE: the delayed confirmation",
   "the wills of a silent node are dropped",
   "a message that the new node has passed",
   "a client that gives up before each slow move",
