@@ -115,7 +115,7 @@ describe.skipIf(missingPostgres !== undefined)(`store move ${missingPostgres ?? 
     database.query(
       "CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE disk_full; END $$; " +
         `CREATE TRIGGER refuse BEFORE INSERT ON ${schema}.log FOR EACH ROW ` +
-        "WHEN (position('cluster_self' IN new.body) > 0 AND length(new.body) > 10000) EXECUTE FUNCTION refuse()"
+        "WHEN (length(new.body) > 100000) EXECUTE FUNCTION refuse()"
     )
     await node.start(2)
     assert.strictEqual(await engineOf(node), "sqlite")
