@@ -129,6 +129,29 @@ const crossGoodbye = async (stage: Stage): Promise<void> => {
   expectAll(member)
 }
 
+/** Until b knows that a has no subscriptions any more, it keeps messages for a. They wait for the commits of b. */
+const leaveUnderLoad = async (stage: Stage): Promise<void> => {
+  const { a, b, c, world } = stage
+  const client = await sleeper(stage, "sub0", "data", a)
+  const publisher = stage.client("pub0")
+  await stage.visit(publisher, b, 300)
+  const { takeover, takeover: { onTransition } } = a.broker.clusteredNode
+  takeover.onTransition = (clientId, from, event) => {
+    onTransition(clientId, from, event)
+    if (event !== "barriers passed") return
+    b.disk.slowness = 2_000
+    for (const payload of payloads) publisher.publish("data", payload, 2)
+  }
+  a.disk.slowness = c.disk.slowness = 20
+  let hasLeft = false
+  a.leave(["b"], () => hasLeft = true)
+  await world.advance(20_000)
+  assert.ok(hasLeft)
+  await stage.visit(client, c, 5_000)
+  expectAll(client)
+  assert.equal(b.broker.services.counters.forward_dropped_removed_total, 0)
+}
+
 export const leaveScenarios: Record<string, (stage: Stage) => Promise<void>> = {
   ...Object.fromEntries(
     ["leaver", "receiver", "link"].flatMap((failure) =>
@@ -139,6 +162,7 @@ export const leaveScenarios: Record<string, (stage: Stage) => Promise<void>> = {
     )
   ),
 
+  "a leave under load reports no loss": leaveUnderLoad,
   "a group gets the QoS 2 messages that were on their way to a node that has left": crossGoodbye,
   "a node keeps the messages of a group whose only member it cannot know": relayToStranger
 }

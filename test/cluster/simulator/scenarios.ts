@@ -485,6 +485,7 @@ const silencingHolders = [
   "a status does not outlive a node that is lost before",
   "a silent backup node delays only",
   "DONATE: the delayed confirmation",
+  "a leave under load",
   "the wills of a silent node are dropped",
   "a message that the new node has passed",
   "a client that gives up before each slow move",

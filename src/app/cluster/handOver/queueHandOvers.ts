@@ -32,6 +32,13 @@ export const queueHandOvers = (node: RestoredNode, core: Core, started: StartedB
   const { drain, offer } = makeMoves(node, core)
   const { ofKind, offerToReaders, stored, withoutReader } = queuesWithReaders(node, core, started, offer)
   const pendingFor = (members: ReadonlyArray<string>) => sumOf(members, (name) => forwarder.pendingFor(name).messages)
+  // The peers have kept messages for the subscriptions that have just moved. They would report these as lost.
+  const lastMessages = Effect.suspend(() => {
+    const open = new Set(links.peers.keys())
+    takeover.post(() => node.routes.routes.flush())
+    for (const peer of open) takeover.askPeer(peer, () => open.delete(peer))
+    return untilNone(() => open.size, takeoverTimeoutMillis)
+  })
 
   return {
     bridge_queues: {
@@ -84,7 +91,10 @@ export const queueHandOvers = (node: RestoredNode, core: Core, started: StartedB
         const absent = forwarder.awaitedPeers.filter((name) => !links.peers.has(name))
         return absent.length === 0 ? undefined : `they wait for ${absent.join(", ")}; start or remove that member`
       },
-      move: () => Effect.andThen(drain(() => pendingFor([...links.peers.keys()])), deletions.confirm)
+      move: () =>
+        Effect.all([drain(() => pendingFor([...links.peers.keys()])), lastMessages, deletions.confirm], {
+          discard: true
+        })
     }
   } satisfies Record<string, HandOver>
 }
