@@ -1,5 +1,5 @@
 // The special behaviour of a node while its cluster has members of 0.5.0. formerHandshake.ts and formerLink.ts have the
-// parts for the links.
+// parts for the links. 0.5.0 confirms a move without a `RoundSummary`, so Departures.ts cannot demand one.
 import { Effect, Predicate } from "effect"
 import { userDigest } from "../../broker/session/access/sessionHolder.ts"
 import type { SessionServices } from "../../broker/session/SessionServices.ts"

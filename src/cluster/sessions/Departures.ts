@@ -148,7 +148,7 @@ export class Departures {
 
   /**
    * The other node has written all sent data to disk. Its response to late messages has no routes, and no summary of
-   * the first round. A node of 0.5.0 never sends a summary.
+   * the first round.
    */
   taken(clientId: string, token: number, routes: SetVersion, summary = ""): void {
     for (const move of this.of(clientId, token)) {

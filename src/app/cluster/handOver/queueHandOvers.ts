@@ -29,16 +29,9 @@ export const queueHandOvers = (node: RestoredNode, core: Core, started: StartedB
   const { groups, log, settings: { cluster: { takeoverTimeoutMillis } } } = services
   const deletions = peerDeletions(node, services.journal)
   const moving = () => Number(sessions.claiming.size > 0) + takeover.moving + takeover.departures.relaying
-  const { drain, offer } = makeMoves(node, core)
+  const { drain, lastMessages, offer } = makeMoves(node, core)
   const { ofKind, offerToReaders, stored, withoutReader } = queuesWithReaders(node, core, started, offer)
   const pendingFor = (members: ReadonlyArray<string>) => sumOf(members, (name) => forwarder.pendingFor(name).messages)
-  // The peers have kept messages for the subscriptions that have just moved. They would report these as lost.
-  const lastMessages = Effect.suspend(() => {
-    const open = new Set(links.peers.keys())
-    takeover.post(() => node.routes.routes.flush())
-    for (const peer of open) takeover.askPeer(peer, () => open.delete(peer))
-    return untilNone(() => open.size, takeoverTimeoutMillis)
-  })
 
   return {
     bridge_queues: {
@@ -92,15 +85,19 @@ export const queueHandOvers = (node: RestoredNode, core: Core, started: StartedB
         return absent.length === 0 ? undefined : `they wait for ${absent.join(", ")}; start or remove that member`
       },
       move: () =>
-        Effect.all([drain(() => pendingFor([...links.peers.keys()])), lastMessages, deletions.confirm], {
-          discard: true
-        })
+        drain(() => pendingFor([...links.peers.keys()])).pipe(
+          Effect.andThen(lastMessages),
+          Effect.andThen(deletions.confirm)
+        )
     }
   } satisfies Record<string, HandOver>
 }
 
 /** The two ways in which a queue leaves: a member takes its session, or its messages flow away. */
-const makeMoves = ({ requests, routes: { otherMembers }, takeover }: RestoredNode, { services }: Core) => {
+const makeMoves = (
+  { links, requests, routes: { otherMembers, routes }, takeover }: RestoredNode,
+  { services }: Core
+) => {
   const { counters, settings: { cluster: { takeoverTimeoutMillis } } } = services
   const offer = (offered: Iterable<Session>, receivers: Receivers) =>
     Effect.callback<{ readonly moved: number; readonly stayed: number }>((resume, signal) => {
@@ -116,7 +113,14 @@ const makeMoves = ({ requests, routes: { otherMembers }, takeover }: RestoredNod
       if (yield* untilNone(count, takeoverTimeoutMillis, () => requests.isAnyBehind())) return
     }
   }, Effect.ensuring(Effect.sync(() => takeover.hasHandedOver = otherMembers.isLeaving = false)))
-  return { drain, offer }
+  /** The peers have kept messages for the subscriptions that have just moved. They would report these as lost. */
+  const lastMessages = Effect.suspend(() => {
+    const open = new Set(links.peers.keys())
+    takeover.post(() => routes.flush())
+    for (const peer of open) takeover.askPeer(peer, () => open.delete(peer))
+    return untilNone(() => open.size, takeoverTimeoutMillis)
+  })
+  return { drain, lastMessages, offer }
 }
 
 /** Finds the queues of bridges and message rules, and offers each one to the members that can read it. */
