@@ -97,7 +97,7 @@ export const combiningOf = <E extends Annotated>(endpoint: E): Combining<Respons
 
 export const timeLimitsOf = (endpoint: HttpApiEndpoint.Top): TimeLimits => {
   const { combining, waits } = declarationOf(endpoint)
-  return timeLimits(endpoint.method, waits, combining._tag !== "Alone")
+  return timeLimits(endpoint.method, waits, combining._tag !== "Alone" && combining._tag !== "Holder")
 }
 
 /** Returns the roles that may always use the endpoint, regardless of the settings. */

@@ -28,13 +28,13 @@ export interface TimeLimits {
   readonly isChange: boolean
 }
 
-export const timeLimits = (method: string, wait?: Wait, asksSeveralNodes = false): TimeLimits => {
+export const timeLimits = (method: string, wait?: Wait, awaitsSeveralNodes = false): TimeLimits => {
   const isChange = method !== "GET" && wait?.isTest !== true
   const seconds = wait?.seconds ?? (isChange ? changeSeconds : 0)
   return {
     clientSeconds: seconds + clientMarginSeconds,
     // A frozen node must not hold up the quick responses of the others.
-    betweenNodesMillis: (asksSeveralNodes && wait === undefined ? 0 : seconds * 1000) + nodeMarginMillis,
+    betweenNodesMillis: (awaitsSeveralNodes && wait === undefined ? 0 : seconds * 1000) + nodeMarginMillis,
     waitsFor: wait?.for ?? "the node",
     isChange
   }

@@ -3,6 +3,8 @@ import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import { writeFileSync } from "node:fs"
 import { createServer } from "node:http"
 import { join } from "node:path"
+import { DatabaseSync } from "node:sqlite"
+import { setTimeout as delay } from "node:timers/promises"
 import { onTestFinished } from "vitest"
 import { nodeMarginMillis } from "../../src/manage/timeLimits.ts"
 import { NodeFarm } from "../cluster/ClusterNode.ts"
@@ -69,10 +71,37 @@ describe("emqttd ctl --url", () => {
       }])
       const kick = await ctl("clients", "kick", "on-b")
       assert.deepInclude(kick, { code: 69, stdout: "" })
-      assert.match(kick.stderr, /do not have it. These have not responded: b@test/)
+      assert.match(kick.stderr, /do not have it. These have not responded: b@test.* may still take effect/)
     } finally {
       b.process.signal("SIGCONT")
     }
+  })
+
+  it("waits for a holder with a slow disk, and succeeds beside a frozen node", async () => {
+    const port = await freePort()
+    const patient = ["cluster.suspicion_timeout=10m", "cluster.heartbeat_interval=1m", "cluster.replicate_store=false"]
+      .flatMap((one) => ["--set", one])
+    const a = await farm.start("a@test", ...httpOn(port), ...patient)
+    const [b, c] = await Promise.all(
+      ["b", "c"].map((one) => farm.start(`${one}@test`, "--cluster", a.address, ...patient))
+    )
+    for (const name of ["b@test", "c@test"]) await a.linkedTo(name)
+    const ctl = await remote(`http://127.0.0.1:${port}`, a)
+    const durable = { clientId: "on-b", clean: false, properties: { sessionExpiryInterval: 1_000 } }
+    await (await (await TestClient.open(b.port, 5)).connect(durable)).disconnect()
+    const subscribe = (filter: string) => ctl("subscriptions", "add", "on-b", filter)
+
+    const lock = new DatabaseSync(join(b.data, "store.sqlite"))
+    lock.exec("PRAGMA busy_timeout = 20000; BEGIN IMMEDIATE")
+    const slow = subscribe("slow")
+    await eventually("b has the request", async () => (await b.ctl("subscriptions", "list")).stdout.includes("slow"))
+    await delay(nodeMarginMillis + 500)
+    lock.close()
+    assert.deepInclude(await slow, { code: 0, stderr: "" })
+
+    c.process.signal("SIGSTOP")
+    onTestFinished(() => c.process.signal("SIGCONT"))
+    assert.deepInclude(await subscribe("frozen"), { code: 0, stderr: "" })
   })
 
   it("asks the workers of a node together", async () => {

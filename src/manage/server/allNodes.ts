@@ -72,6 +72,7 @@ async (request, principal) => {
     query: url.searchParams,
     body: () => jsonOfBody(body),
     ask: async (one) => one === nodes.self ? readResponse(await own(ownRequest(accept), principal)) : passOn(one),
+    isChange,
     isDead: nodes.isDead,
     inSlices: (work) => Effect.runPromise(runInSlices(node, work))
   }

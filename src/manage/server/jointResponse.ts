@@ -1,6 +1,7 @@
 // Scatter-gather: asks several nodes and makes one response of theirs, in the form that the endpoint declares
 // (../combining.ts). The time limit of OtherNodes applies to every request. The response names each missing node.
 import { Buffer } from "node:buffer"
+import { setTimeout as delay } from "node:timers/promises"
 import type { Work } from "../../base/otp/inSlices.ts"
 import { sumOf } from "../../base/std/collections.ts"
 import { errorMessage } from "../../base/std/errors.ts"
@@ -8,6 +9,7 @@ import { unicodeEscape } from "../../base/std/text.ts"
 import type { ApiResponse } from "../../cluster/requests/RequestKind.ts"
 import type { All, Combining, Merged, Missing, NodeResponse, RequestParts } from "../combining.ts"
 import { comparePositions, type PageHead, type Position, readCursor, withinLimit } from "../pages.ts"
+import { mayStillHappen, nodeMarginMillis } from "../timeLimits.ts"
 import { bytesResponse } from "./bytesResponse.ts"
 import { type JointNodeResponse, jsonOf, whyRefused } from "./OtherNodes.ts"
 
@@ -15,6 +17,7 @@ export interface JointRequest extends RequestParts {
   /** The nodes to ask. The node that got the request comes first, if it is one of them. */
   readonly nodes: ReadonlyArray<string>
   readonly ask: (node: string) => Promise<JointNodeResponse | Missing>
+  readonly isChange: boolean
   /** True for a member that the cluster counts as dead. */
   readonly isDead: (node: string) => boolean
   /** Runs long work without holding the event loop. */
@@ -59,8 +62,8 @@ const namesOf = (missing: ReadonlyArray<Missing>): string =>
   missing.map(({ node, reason }) => `${node} (${reason})`).join(", ")
 
 /** Returns the error for a request that cannot be served without the missing nodes. */
-const unavailable = (missing: ReadonlyArray<Missing>, message: string): JointResponse => ({
-  response: jsonResponse(503, { _tag: "NodesMissing", message: `${message} ${namesOf(missing)}`, missing }),
+const unavailable = (missing: ReadonlyArray<Missing>, message: string, advice = ""): JointResponse => ({
+  response: jsonResponse(503, { _tag: "NodesMissing", message: `${message} ${namesOf(missing)}${advice}`, missing }),
   missing
 })
 
@@ -118,11 +121,24 @@ const withNode = (response: ApiResponse, node: string): ApiResponse => ({
   headers: [...response.headers, [nodeHeader, node]]
 })
 
+/** The holder may need long for a change. Once it has responded, a frozen node gets only a short time more. */
+const untilHolder = (ask: JointRequest["ask"]): JointRequest["ask"] => {
+  const found = Promise.withResolvers<void>()
+  const isOver = found.promise.then(() => delay(nodeMarginMillis, undefined, { ref: false }))
+  return async (node) => {
+    const response = await Promise.race([ask(node), isOver.then(() => ({ node, reason: "another node has it" }))])
+    if (!("reason" in response) && isOk(response)) found.resolve()
+    return response
+  }
+}
+
 /** If no node has the client and a living node is missing, the response is 503. */
-const ofHolder = async ({ ask, isDead, nodes: [first = "", ...others] }: JointRequest): Promise<JointResponse> => {
+const ofHolder = async (
+  { ask, isChange, isDead, nodes: [first = "", ...others] }: JointRequest
+): Promise<JointResponse> => {
   const own = await ask(first)
   if (!("reason" in own) && own.status !== 404) return { response: withNode(own, first), missing: [] }
-  const { responses, missing } = await askAll({ ask, nodes: others })
+  const { responses, missing } = await askAll({ ask: untilHolder(ask), nodes: others })
   const found = responses.find(({ response }) => isOk(response)) ??
     responses.find(({ response }) => response.status !== 404)
   if (found !== undefined) return { response: withNode(found.response, found.node), missing: [] }
@@ -130,7 +146,8 @@ const ofHolder = async ({ ask, isDead, nodes: [first = "", ...others] }: JointRe
   const isSure = unknown.every(({ node }) => isDead(node))
   const notFound = "reason" in own ? responses[0]?.response : own
   if (isSure && notFound !== undefined) return { response: notFound, missing: unknown }
-  return unavailable(unknown, "The nodes that have responded do not have it. These have not responded:")
+  const advice = isChange ? `. ${mayStillHappen}` : ""
+  return unavailable(unknown, "The nodes that have responded do not have it. These have not responded:", advice)
 }
 
 const ofEveryone = async (question: JointRequest): Promise<JointResponse> => {
