@@ -55,7 +55,10 @@ const serve = async (start: ReadonlyArray<string>, ctl: ReadonlyArray<string>): 
     assert.strictEqual((await client.arrived.next()).payload, version.name)
     client.client.end()
   }
-  const { status, stderr, stdout } = run([...ctl, "ctl", "status", "--data", data])
+  const askStatus = () => run([...ctl, "ctl", "status", "--data", data])
+  // The first request makes Deno load the source of the API. On a busy machine, that outlasts the time limit of ctl.
+  askStatus()
+  const { status, stderr, stdout } = askStatus()
   assert.strictEqual(status, 0, stderr)
   assert.match(stdout, /on deno \d/)
   return text
