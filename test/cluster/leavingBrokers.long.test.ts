@@ -163,3 +163,12 @@ it("dead letters of a removed Kafka source move to a member without sources and 
   const stored = await Effect.runPromise(b.broker.engine.readRecords(deadLetterKind, "", 2))
   expect(stored.map(({ key }) => key)).toEqual(["kafka:orders/1"])
 })
+
+it("a node that has left does not report its former peers as down", async () => {
+  cluster = new BrokerCluster()
+  const [a] = await cluster.start("a", "b")
+  await leave(a)
+  await until("the link is closed", () => a.broker.clusteredNode.links.links.size === 0)
+  a.broker.monitor.round()
+  expect(a.broker.services.log.alerts.active.map(({ kind }) => kind.name)).not.toContain("member_down")
+})

@@ -49,6 +49,7 @@ const ofMembers: AlertCheck<Parts<"builtIn" | "clusteredNode" | "services">> = {
     for (const { node: subject, reason, since } of guard?.refusals ?? []) {
       yield { kind: linkRefused, subject, message: `The link is refused: ${reason}.`, since }
     }
+    if (clusteredNode.state === "left") return
     const workers = policy.awaitsAbsentWorkers ? awaited.absentWorkers : []
     for (const { name, since } of workers) {
       const message = "This worker does not run, so clients that may have a session on it are refused. " +
@@ -65,7 +66,7 @@ const ofMembers: AlertCheck<Parts<"builtIn" | "clusteredNode" | "services">> = {
     }
     const vacancies = node.builtIn.records.of(vacancyKind)
     if (clusteredNode.state === "member") fillVacancies(vacancies, clusteredNode)
-    for (const { name, since, was_stopped } of clusteredNode.state === "left" ? [] : openVacancies(vacancies)) {
+    for (const { name, since, was_stopped } of openVacancies(vacancies)) {
       if (reported.has(name)) continue
       reported.add(name)
       yield {

@@ -157,7 +157,7 @@ export class Life {
     const active = await this.active()
     const ended = this.inbox.received.slice(this.seen).flatMap(({ ended }) => ended.map(keyOf))
     assert.isEmpty(active.map(keyOf).filter((key) => ended.includes(key)), `${event}: an end was told too early`)
-    assert.strictEqual(active.length === 0, health === "ok", event)
+    assert.strictEqual(active.length === 0, health === "ok", `${event}: ${active.map(keyOf)}`)
     this.lasted.clear()
     const [first] = this.running
     if (first !== undefined && active.some((row) => row.needs_acknowledgement)) {
