@@ -139,6 +139,7 @@ const askTogether = Effect.fnUntraced(function* (
       ...partsOf(request),
       nodes: [...byName.keys()],
       ask,
+      isChange: request.method !== "GET",
       // A client that no responding worker has counts as not found.
       isDead: () => true,
       inSlices: async (work) => atOnce(work())
