@@ -139,7 +139,7 @@ const askTogether = Effect.fnUntraced(function* (
       ...partsOf(request),
       nodes: [...byName.keys()],
       ask,
-      isChange: request.method !== "GET",
+      isChange: request.limits.isChange,
       // A client that no responding worker has counts as not found.
       isDead: () => true,
       inSlices: async (work) => atOnce(work())
