@@ -1688,7 +1688,7 @@ export interface BrokerSettings {
     readonly claim_timeout?: string | 0 | undefined
     /** A session moves to the node to which its client connects. If a step of this move makes no progress for this time, the session stays where it is, and the client gets "server unavailable". "1s" to "10m". */
     readonly takeover_timeout?: string | 0 | undefined
-    /** After SIGTERM and the end of its connections, a node stays in the cluster for at most this time. So its sessions can move to the nodes to which their clients reconnect. It ends earlier if all have moved. "0s" to "5m". */
+    /** After SIGTERM and the end of its connections, a node waits in the cluster for at most this time. So its sessions can move to the nodes to which their clients reconnect. It ends earlier if all have moved. Afterwards, it finishes the moves that are under way, unless none of them ends for a second. "0s" to "5m". */
     readonly drain_timeout?: string | 0 | undefined
     /** How long the clients of a stopped node wait for their sessions. While a node is stopped, a client whose session is on it gets "server unavailable" from the other nodes. After this time the client gets a new session. "0s" to "1d"; "0s" = a new session at once. Only while gossip decides about sessions. The workers of a node wait for each other's sessions without a time limit. At the start, they keep their listeners closed for up to this time while one reads its store. */
     readonly restart_timeout?: string | 0 | undefined

@@ -284,6 +284,7 @@ export class Takeover implements BusPart {
     const { clientId, node: from, routes, token } = readSignal(bytes)
     switch (kind) {
       case FrameKind.SessionTaken:
+        // This frame has the summary of the first round in the place of a node.
         return this.departures.taken(clientId, token, routes, from)
       case FrameKind.LateRefused:
         return this.departures.refused(clientId, token)

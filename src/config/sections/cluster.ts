@@ -165,8 +165,9 @@ export const cluster = section({
       A session moves to the node to which its client connects. If a step of this move makes no progress for this time,
       the session stays where it is, and the client gets "server unavailable". {range}.`,
     drainTimeoutMillis: setting("drain_timeout", "Time limit for draining", duration("0s", "5m"), "3s")`
-      After SIGTERM and the end of its connections, a node stays in the cluster for at most this time. So its sessions
-      can move to the nodes to which their clients reconnect. It ends earlier if all have moved. {range}.`,
+      After SIGTERM and the end of its connections, a node waits in the cluster for at most this time. So its sessions
+      can move to the nodes to which their clients reconnect. It ends earlier if all have moved. Afterwards, it
+      finishes the moves that are under way, unless none of them ends for a second. {range}.`,
     restartTimeoutMillis: setting(
       "restart_timeout",
       "Time to wait for a restart",

@@ -93,7 +93,7 @@ export const queueHandOvers = (node: RestoredNode, core: Core, started: StartedB
   } satisfies Record<string, HandOver>
 }
 
-/** The two ways in which a queue leaves: a member takes its session, or its messages flow away. */
+/** A queue leaves in one of two ways: a member takes its session (`offer`), or its messages flow away (`drain`). */
 const makeMoves = (
   { links, requests, routes: { otherMembers, routes }, takeover }: RestoredNode,
   { services }: Core
