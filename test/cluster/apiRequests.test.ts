@@ -60,13 +60,33 @@ describe("requests between nodes", () => {
     assert.isTrue(long.equals((response as ApiResponse).body))
   })
 
-  it("end in time if the other node is silent, and a late response changes nothing", async () => {
+  it("wait beyond their limit for a node that is at work", async () => {
+    const before = network.now
+    requests.b.respond.set(async () => {
+      while (network.now < before + 7_000) await new Promise((resolve) => setImmediate(resolve))
+      return ok(Buffer.from("x"))
+    })
+    assert.deepInclude(await settled(requests.a.ask("b", request, 2_000)), { status: 200 })
+  })
+
+  it.each([0, 3_000])("end within their limit if the other node freezes after %i ms", async (millis) => {
+    const frozenAt = network.now + millis
+    requests.b.respond.set(async () => {
+      while (network.now < frozenAt) await new Promise((resolve) => setImmediate(resolve))
+      network.stall("b", "a")
+      return ok(Buffer.from("x"))
+    })
+    assert.deepStrictEqual(await settled(requests.a.ask("b", request, 2_000)), { reason: "it did not respond in time" })
+    assert.isAtMost(network.now - frozenAt, 2_200)
+  })
+
+  it("end 6 s after their limit if the work never ends, and a late response changes nothing", async () => {
     let respondLate: (response: ApiResponse) => void = () => {}
     let respond = () => new Promise<ApiResponse>((resolve) => respondLate = resolve)
     requests.b.respond.set(() => respond())
     const before = network.now
     assert.deepStrictEqual(await settled(requests.a.ask("b", request, 2_000)), { reason: "it did not respond in time" })
-    assert.isAtMost(network.now - before, 2_200)
+    assert.closeTo(network.now - before, 8_000, 200)
     respondLate(ok(Buffer.from("late")))
     respond = () => Promise.resolve(ok(Buffer.from("second")))
     const next = await settled(requests.a.ask("b", request, 2_000)) as ApiResponse

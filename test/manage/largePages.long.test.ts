@@ -2,7 +2,6 @@
 import { assert, it } from "@effect/vitest"
 import { startBroker } from "../../scripts/dashboard/startBroker.ts"
 import { run } from "../cli/EmqttdProcess.ts"
-import { eventually } from "../support/eventually.ts"
 import { basic } from "../support/httpBroker.ts"
 
 it.for(["1", "2"])("a large page arrives whole with --workers %s", async (workers, context) => {
@@ -12,13 +11,8 @@ it.for(["1", "2"])("a large page arrives whole with --workers %s", async (worker
   const client = await connect("many")
   for (let at = 0; at < filters.length; at += 50) await client.subscribeAsync(filters.slice(at, at + 50))
   const { secret } = await api("POST", "keys", { name: "reader" })
-  let response
-  // A worker has 2 s to respond, and loads its API for the first request.
-  await eventually("each worker has responded", async () => {
-    await response?.text()
-    response = await fetch(`${url}/api/v1/subscriptions`, { headers: basic(`reader:${secret}`) })
-    return !response.headers.has("emqttd-missing")
-  })
+  const response = await fetch(`${url}/api/v1/subscriptions`, { headers: basic(`reader:${secret}`) })
+  assert.isNull(response.headers.get("emqttd-missing"))
   assert.strictEqual(response.status, 200)
   assert.deepStrictEqual(["content-length", "content-type"].map((name) => response.headers.get(name)), [
     null,

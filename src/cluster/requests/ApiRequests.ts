@@ -75,6 +75,8 @@ const apiRequest = requestKind<ApiRequest, ApiResponse>("api", {
   response: { write: writeResponse, read: readResponse },
   // `emqttd ctl` should get the responses of the other nodes before it gives up.
   maxDelayMillis: 6_000,
+  // A node loads its API at the first request, which takes seconds on a small or busy machine.
+  waitsWhileAlive: true,
   maxForPeer,
   maxBytes: maxResponseBytes,
   refusal

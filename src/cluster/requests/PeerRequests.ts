@@ -59,12 +59,19 @@ const stalledMillis = 3_000
 
 type AnyKind = Omit<RequestKind<unknown, unknown>, "request" | "response">
 
+interface Echo {
+  readonly sentAt: number
+  isOpen: boolean
+  /** When the peer last responded to an echo, which may be an earlier one. */
+  heardAt: number
+}
+
 /** A request of this node. */
 interface Open {
   readonly peer: string
   readonly kind: AnyKind
   deadline: number
-  /** The time that has not counted, because the link was behind. */
+  /** The time that has not counted, because the link was behind or the peer was at work. */
   delayMillis: number
   /** Reads the response and ends the request. */
   readonly complete: (bytes: Buffer) => void
@@ -124,7 +131,7 @@ export class PeerRequests implements BusPart {
   /** The time between the last two ticks. */
   private tickMillis = 0
   /** The last echo to each peer. */
-  private readonly echoes = new Map<string, { readonly sentAt: number; isOpen: boolean }>()
+  private readonly echoes = new Map<string, Echo>()
   /** By the name of the kind, and by the frame of its request if it has its own. */
   private readonly servers = new Map<string | FrameKind, Server>()
   /** By peer and name of the kind. */
@@ -141,15 +148,26 @@ export class PeerRequests implements BusPart {
    * for a time limit. Call it again and again while you wait, because only then the delay is measured.
    */
   isBehind(peer: string): boolean {
-    const { bus, now, post } = this.options
+    const { bus, now } = this.options
     if (now() - (bus.movedAt?.(peer) ?? -Infinity) > stalledMillis) return false
+    const { isOpen, sentAt } = this.currentEcho(peer)
+    return isOpen && now() - sentAt > echoMillis
+  }
+
+  /** Returns the last echo to the peer. If that one has ended and the next is due, sends the next. */
+  private currentEcho(peer: string): Echo {
+    const { now, post } = this.options
     const last = this.echoes.get(peer)
-    if (last !== undefined && now() - last.sentAt <= echoMillis) return false
-    if (last?.isOpen === true) return true
-    const next = { sentAt: now(), isOpen: true }
+    if (last !== undefined && (last.isOpen || now() - last.sentAt <= echoMillis)) return last
+    const next = { sentAt: now(), isOpen: true, heardAt: last?.heardAt ?? -Infinity }
     this.echoes.set(peer, next)
-    next.isOpen = post(() => this.send(echo, peer, undefined, () => next.isOpen = false))
-    return false
+    next.isOpen = post(() =>
+      this.send(echo, peer, undefined, (result) => {
+        next.isOpen = false
+        if ("response" in result || result.error === "unsupported") next.heardAt = now()
+      })
+    )
+    return next
   }
 
   isAnyBehind(): boolean {
@@ -321,7 +339,7 @@ export class PeerRequests implements BusPart {
     this.tickedAt = now
     for (const [id, open] of this.open) {
       const { limitMillis, maxDelayMillis } = open.kind
-      const delay = open.delayMillis >= maxDelayMillis || limitMillis === Infinity ? 0 : this.delayOf(open.peer)
+      const delay = open.delayMillis >= maxDelayMillis || limitMillis === Infinity ? 0 : this.extensionOf(open)
       open.delayMillis += delay
       open.deadline = Math.min(open.deadline + Math.max(pause, delay), now + limitMillis)
       if (now >= open.deadline) this.cancel(id, "timeout", "it did not respond in time")
@@ -329,6 +347,14 @@ export class PeerRequests implements BusPart {
   }
 
   // The requests of this node.
+
+  /** Returns the time by which the deadline moves in this tick. */
+  private extensionOf({ deadline, delayMillis, kind, peer }: Open): number {
+    const behind = this.delayOf(peer)
+    if (!kind.waitsWhileAlive) return behind
+    const alive = this.currentEcho(peer).heardAt + kind.limitMillis - deadline
+    return Math.max(behind, Math.min(alive, kind.maxDelayMillis - delayMillis))
+  }
 
   /** Returns undefined if the request is on its way. */
   private transmit(kind: AnyKind, peer: string, id: number, bytes?: Uint8Array): RequestResult<never> | undefined {

@@ -23,6 +23,8 @@ export interface RequestKind<Request, Response> {
   readonly limitMillis: number
   /** The limit grows by at most this while a slow link is behind. Lower it if a client does better without a response. */
   readonly maxDelayMillis: number
+  /** The limit counts from the peer's last response to an echo, and grows by `maxDelayMillis` at most. */
+  readonly waitsWhileAlive: boolean
   /** Requests of this node that wait for other nodes. */
   readonly maxOpen: number
   /** Requests of one other node that this node serves at the same time. */
@@ -46,6 +48,7 @@ export const requestKind = <Request, Response>(
   response: json(),
   limitMillis: 5_000,
   maxDelayMillis: Infinity,
+  waitsWhileAlive: false,
   maxOpen: 1_024,
   maxForPeer: 1_024,
   // This is enough for one message of the largest size that MQTT allows.

@@ -19,7 +19,7 @@ export interface OtherNodes {
   readonly workers: ReadonlyArray<string>
   /** True if the cluster counts this member as dead. */
   readonly isDead: (node: string) => boolean
-  /** The default limit is two seconds. */
+  /** The default limit is two seconds of silence. */
   readonly ask: (node: string, request: ApiRequest, limitMillis?: number) => Promise<JointNodeResponse | Missing>
 }
 

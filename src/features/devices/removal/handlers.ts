@@ -87,9 +87,7 @@ const onAllNodes = (node: Needs, scope: Scope, clientId: string, missing: Map<st
     const asked = [...new Set([...nodes.workers, ...nodes.members()])].filter((one) => !missing.has(one))
     yield* Effect.promise(() =>
       Promise.all(asked.map(async (name) => {
-        let response = await nodes.ask(name, request)
-        // A node loads its API at the first request, which can take too long on a small machine.
-        if ("reason" in response && step === "look" && names.length === 0) response = await nodes.ask(name, request)
+        const response = await nodes.ask(name, request)
         if ("reason" in response) missing.set(name, response)
         else if (response.status === 200) all.push(jsonOf(response) as DeviceTraces)
         else {
