@@ -1,6 +1,7 @@
 // Makes dead letters in a broker in this process, and uses them over its socket.
 import { expect, onTestFinished } from "vitest"
 import { defaultSettings } from "../../../src/app/settings/catalog.ts"
+import { sumOf } from "../../../src/base/std/collections.ts"
 import { runInProcess } from "../../cli/runInProcess.ts"
 import { BrokerCluster } from "../../cluster/BrokerCluster.ts"
 import { adminCall } from "../../support/adminCall.ts"
@@ -72,18 +73,33 @@ export const rows = async (node, query = "") =>
 export const untilRows = (node, ...expected: ReadonlyArray<string>) =>
   eventually(expected.join(), async () => (await rows(node)).toSorted().join() === expected.toSorted().join())
 
+/** On a busy machine, even a short entry needs several requests. */
+const pagesOf = async (node, method: string, path: string, query: string) => {
+  const [pages, fields] = [[], new URLSearchParams(query)]
+  for (;;) {
+    const { body, status } = await adminCall(node, method, `${prefix}/${path}?${fields}`)
+    expect(status, body.message).toBe(200)
+    pages.push(body)
+    if (body.next === null || body.is_busy) return pages
+    fields.set("after", body.next)
+  }
+}
+
 export const messagesOf = async (node, id: string, query = "") =>
-  (await adminCall(node, "GET", `${prefix}/${id}?${query}`)).body.messages
+  (await pagesOf(node, "GET", id, query)).flatMap(({ messages }) => messages)
 
 export const payloadsOf = async (node, id: string, query = "") =>
   (await messagesOf(node, id, query)).map(({ payload }) => payload)
 
 /** Returns the number of resent letters, and the causes for which some have stayed. */
 export const resend = async (node, id: string, query = "") => {
-  const { body, status } = await adminCall(node, "POST", `${prefix}/${id}/resend?${query}`)
-  expect(status, body.message).toBe(200)
-  const stayed = Object.entries(body.stayed).filter(([, count]) => count > 0)
-  return { resent: body.resent, ...Object.fromEntries(stayed), ...body.is_busy && { is_busy: true } }
+  const pages = await pagesOf(node, "POST", `${id}/resend`, query)
+  const stayed = Object.keys(pages[0].stayed).map((cause) => [cause, sumOf(pages, ({ stayed }) => stayed[cause])])
+  return {
+    resent: sumOf(pages, ({ resent }) => resent),
+    ...Object.fromEntries(stayed.filter(([, count]) => count > 0)),
+    ...pages.at(-1).is_busy && { is_busy: true }
+  }
 }
 
 export const take = async (client, count: number) => {
