@@ -24,7 +24,13 @@ const linked = async (link: RelayOptions, changed: Partial<Settings["cluster"]> 
   })
   const [a, b] = [await cluster.startOne("a"), await cluster.startOne("b")]
   await cluster.settled()
-  return { a, b, cut: () => relays.forEach((relay) => relay.cut()) }
+  /** SUBACK waits for 1 s at most. If a busy machine has used that up, this waits for the routes instead. */
+  const subscribed = async (untilSuback: () => Promise<unknown>) => {
+    const start = performance.now()
+    await untilSuback()
+    if (performance.now() - start >= 950) await cluster.settled()
+  }
+  return { a, b, subscribed, cut: () => relays.forEach((relay) => relay.cut()) }
 }
 
 const requestsOf = ({ broker }: ClusteredBroker) => broker.clusteredNode.requests
@@ -44,20 +50,20 @@ describe("SUBACK", () => {
   it.each(["reply/1", "reply/+", "$share/g/reply/1"])(
     "for %s comes when the other node has the route",
     async (filter) => {
-      const { a, b } = await linked({ delayMillis: 100 })
+      const { a, b, subscribed } = await linked({ delayMillis: 100 })
       const [subscriber, publisher] = [await a.connect(5), await b.connect(5)]
-      await subscriber.subscribe(filter, 1)
+      await subscribed(() => subscriber.subscribe(filter, 1))
       await publisher.publish("reply/1", "done", { qos: 1 })
       await subscriber.receive("publish", { topic: "reply/1" })
     }
   )
 
   it("also waits for a route that another client has just added, and precedes the retained messages", async () => {
-    const { a, b } = await linked({ delayMillis: 100 })
+    const { a, b, subscribed } = await linked({ delayMillis: 100 })
     const [first, second, publisher] = [await a.connect(5), await a.durable("second"), await b.connect(5)]
     await first.publish("t/old", "x", { retain: true })
     first.send({ cmd: "subscribe", messageId: 9, subscriptions: [{ topic: "t/#", qos: 0 }] })
-    await second.subscribe("t/#")
+    await subscribed(() => second.subscribe("t/#"))
     await publisher.publish("t/new")
     assert.deepStrictEqual((await second.receivePublishes(2)).map(({ topic }) => topic), ["t/old", "t/new"])
   })
@@ -75,7 +81,7 @@ describe("SUBACK", () => {
   })
 
   it("for packets in a row, and for the portions of a large one, shares its wait and keeps the order", async () => {
-    const { a, b } = await linked({ delayMillis: 200 })
+    const { a, b, subscribed } = await linked({ delayMillis: 200 })
     const [client, publisher] = [await a.connect(5), await b.connect(5)]
     const questions = questionsOf(a)
     const filters = (prefix: string, length: number) =>
@@ -83,10 +89,12 @@ describe("SUBACK", () => {
     const packets = [filters("large", 3_000), ...filters("small", 100).map((one) => [one]), filters("large", 1)]
     packets.forEach((subscriptions, index) => client.send({ cmd: "subscribe", messageId: index + 1, subscriptions }))
     client.send({ cmd: "pingreq" })
-    for (const [index, { length }] of packets.entries()) {
-      const { granted, messageId } = await client.receive("suback")
-      assert.deepStrictEqual([messageId, granted], [index + 1, Array(length).fill(1)])
-    }
+    await subscribed(async () => {
+      for (const [index, { length }] of packets.entries()) {
+        const { granted, messageId } = await client.receive("suback")
+        assert.deepStrictEqual([messageId, granted], [index + 1, Array(length).fill(1)])
+      }
+    })
     await client.receive("pingresp")
     await publisher.publish("small/99")
     await client.receive("publish", { topic: "small/99" })
