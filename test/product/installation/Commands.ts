@@ -39,8 +39,10 @@ export class Commands {
 
   /** Each receipt becomes final, and says of each receiver what that one has really got. */
   async verify(): Promise<void> {
-    const { diary, plant: { receivers } } = this
+    const { diary, plant, plant: { receivers } } = this
     this.stop()
+    // No receipt is final while a receiver still has the command in its queue.
+    await plant.served()
     const open = new Map(this.sent)
     const outcomes: Record<string, number> = {}
     await diary.until("each receipt is final and true", async () => {
