@@ -4,6 +4,7 @@ import { assert, describe, it } from "@effect/vitest"
 import mqtt from "mqtt"
 import * as fs from "node:fs"
 import * as path from "node:path"
+import { storeVersion } from "../../../src/store/storeVersion.ts"
 import { run } from "../../cli/EmqttdProcess.ts"
 import { openInbox } from "../../features/alerts/channels/Inbox.ts"
 import { onlyIf } from "../../support/applicable.ts"
@@ -57,6 +58,13 @@ const roll = async ({ life }: Scene) => {
 const stopAll = (life: Life) => Promise.all(life.running.map((node) => node.stop("SIGTERM")))
 
 const logged = (node: Service, message: string) => eventually(message, () => node.count(message) > 0, patience)
+
+/** A new cluster migrates its stores when its version has risen. An outage meanwhile also raises `store_trouble`. */
+const untilMigrated = async (database: PostgresServer) => {
+  const schemas = database.query("SELECT schemaname FROM pg_tables WHERE tablename = 'highest'").split("\n")
+  const isMigrated = (schema: string) => database.query(`SELECT version FROM "${schema}".highest`) === `${storeVersion}`
+  await eventually("all stores are migrated", () => schemas.every(isMigrated), patience)
+}
 
 const lose = async ({ a, b, c, mode }: Scene) => {
   await c.stop("SIGKILL")
@@ -182,6 +190,7 @@ const stories: ReadonlyArray<Story> = [{
   name: "outage of the database",
   events: {
     "The database is down": async ({ database, life }) => {
+      await untilMigrated(database!)
       database?.pause()
       for (const node of life.running) await logged(node, "cluster: the lease of this node has run out")
       const readiness = ({ httpPort }: Service) => fetch(`http://127.0.0.1:${httpPort}/readyz`)
