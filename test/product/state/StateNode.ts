@@ -7,6 +7,7 @@ import { assert } from "vitest"
 import { EmqttdProcess } from "../../cli/EmqttdProcess.ts"
 import { runInProcess } from "../../cli/runInProcess.ts"
 import { faketime } from "../../cluster/net/NetFarm.ts"
+import { eventually } from "../../support/eventually.ts"
 import { TestClient } from "../../support/TestClient.ts"
 
 export const day = 86_400
@@ -79,7 +80,17 @@ export class StateNode {
   /** A client with an id has a session for a week. */
   async connect(clientId, options = {}) {
     const durable = { clientId, clean: false, properties: { sessionExpiryInterval: 7 * day }, ...options }
-    return (await this.open()).connect(clientId === undefined ? {} : durable)
+    if (clientId !== undefined) return (await this.open()).connect(durable)
+    // After a pause of its process, a node with an absent member refuses a clean start, and the client tries again.
+    let client
+    await eventually("a clean start is admitted", async () => {
+      client = await this.open()
+      client.sendConnect()
+      client.connack = await client.receive("connack")
+      assert.oneOf(client.connack.reasonCode, [0, 0x88])
+      return client.connack.reasonCode === 0
+    })
+    return client
   }
 
   /** Returns the reason code of CONNACK. */
